@@ -1,12 +1,21 @@
 // Makes the bundle that src/bundle.ts loads, its source map, and the bundles of the agent's helpers.
 
 import { createHash } from 'node:crypto';
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
 
-/** The files of the bundle in dist/. */
-export const bundleFiles = ['program.bundle', 'program.bundle.map', 'program.cache'];
+/**
+ * What runs beside every agent with a heap of its own, from its path in dist/ to that in src/. Each separate module would cost
+ * memory there. The lifeline's path must never change: an agent that runs during an upgrade starts its next lifeline from there.
+ */
+const helpers = {
+  'lifeline/main.js': 'manage/lifeline/main.ts',
+  'report/rest/front-thread.js': 'report/rest/front-thread.ts',
+};
+
+/** The files of the bundles in dist/. */
+export const bundleFiles = ['program.bundle', 'program.bundle.map', 'program.cache', ...Object.keys(helpers)];
 
 /**
  * @param {string} root
@@ -36,25 +45,23 @@ export async function makeBundle(root) {
     const hash = createHash('sha256').update(text).digest('hex');
     await replaceFile(path, path.endsWith('.map') ? text : `// ${hash}${asAscii(text)}`);
   }
-  for (const entry of helpers) await bundleHelper(root, entry);
+  for (const [output, entry] of Object.entries(helpers)) await bundleHelper(root, entry, output);
 }
 
-/** What runs beside every agent with a heap of its own. Each separate module would cost memory there. */
-const helpers = ['lifeline/main', 'report/rest/front-thread'];
-
 /**
- * Replaces the compiled entry point with a module that contains its imports.
+ * Makes one module that contains the entry point and its imports.
  * @param {string} root
  * @param {string} entry
+ * @param {string} output
  * @returns {Promise<void>}
  */
-async function bundleHelper(root, entry) {
+async function bundleHelper(root, entry, output) {
   const { outputFiles } = await build({
     absWorkingDir: root,
-    entryPoints: [`src/${entry}.ts`],
-    outfile: `dist/${entry}.js`,
+    entryPoints: [`src/${entry}`],
+    outfile: `dist/${output}`,
     ...{ bundle: true, write: false, platform: 'node', target: 'node20', format: 'esm' },
-    plugins: [ownLocations(root, 'import.meta.url', dirname(entry))],
+    plugins: [ownLocations(root, 'import.meta.url', dirname(output))],
   });
   for (const { path, text } of outputFiles) await replaceFile(path, text);
 }
@@ -66,6 +73,7 @@ async function bundleHelper(root, entry) {
  * @returns {Promise<void>}
  */
 async function replaceFile(path, text) {
+  await mkdir(dirname(path), { recursive: true });
   await writeFile(`${path}.new`, text);
   await rename(`${path}.new`, path);
 }

@@ -1,9 +1,9 @@
 import { constants } from 'node:os';
-import { runCommandLine } from './cli/command-line.ts';
-import { explainFailure } from './cli/failure.ts';
-import { tuneRuntime } from './cli/runtime.ts';
-import { withSourcePositions } from './cli/stack.ts';
-import { processTerminal, type Terminal } from './cli/terminal/terminal.ts';
+import { runCommandLine } from './commands/command-line.ts';
+import { explainFailure } from './commands/failure.ts';
+import { tuneRuntime } from './commands/runtime.ts';
+import { withSourcePositions } from './commands/stack.ts';
+import { processTerminal, type Terminal } from './commands/terminal/terminal.ts';
 
 /** Null until the command line has been parsed. */
 let command: string | null = null;
@@ -38,11 +38,11 @@ export async function main(): Promise<void> {
 
 /** Loads what most runs need, for the code cache. The agent's own modules are left out: every command would pay for them. */
 export async function warmUp(): Promise<void> {
-  await import('./cli/status/status.ts');
+  await import('./commands/status/status.ts');
 }
 
 export async function loadAgent(): Promise<void> {
-  await (await import('./cli/agent.ts')).loadRunner();
+  await (await import('./commands/agent.ts')).loadRunner();
 }
 
 function handleSignals(stop: AbortController, terminal: Terminal): void {

@@ -1,7 +1,7 @@
 // What the program says about itself, for man and for the shell.
 
-import { runCommandLine } from '../../src/cli/command-line.ts';
-import { processTerminal } from '../../src/cli/terminal/terminal.ts';
+import { runCommandLine } from '../../src/commands/command-line.ts';
+import { processTerminal } from '../../src/commands/terminal/terminal.ts';
 
 /** What yargs prints by itself when it gets these words. */
 export async function printedBy(words: readonly string[], columns: number): Promise<string> {

@@ -1,5 +1,5 @@
 import { onceForEach } from '../base/once.ts';
-import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
+import { type ClusterKeys, type Key, leaderName, type Member } from '../domain/cluster.ts';
 import type { Advice } from '../domain/hints/hint.ts';
 import type { Bid, ReplayDelay } from '../domain/lead.ts';
 import { type Lsn, maxLsn, minLsn } from '../domain/lsn.ts';
@@ -12,7 +12,6 @@ import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election
 import { failsafeLeaderIn } from './failsafe-leader.ts';
 import { awaitedLeaderIn } from './former-leader.ts';
 import { requestIn } from './handover.ts';
-import { afterHostLossMsIn } from './lease.ts';
 import { type ManualPromotion, manualPromotionIn } from './manual-promotion.ts';
 import { furthestInKey } from './member-position.ts';
 import { currentStatus, flushedThrough, primariesIn, seesNoKeys } from './members.ts';
@@ -23,9 +22,10 @@ import { type Rescue, rescueIn } from './rescue.ts';
 import { hidesStream, replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
 import { columnOf, lastSlotsOf } from './slot-table.ts';
-import { splitIn, type Split } from './split.ts';
+import { type Split, splitIn } from './split.ts';
 import { isSyncStandby, mayLackCommits } from './sync.ts';
 import { hasTableSync, runningTableSyncs } from './table-syncs.ts';
+import { afterHostLossMsIn } from './witnesses.ts';
 
 /**
  * What a failover means for a slot's consumer. It goes on, with its last changes twice at most; it gets much of the past again;

@@ -1,10 +1,10 @@
 import { equal } from '../base/equal.ts';
 import {
-  noKeys,
   type ClusterKeys,
   type Key,
   type Member,
   type Namesake,
+  noKeys,
   type StoredSlotKey,
 } from '../domain/cluster.ts';
 import { withoutByteOrderMark } from '../domain/config-document.ts';
@@ -15,15 +15,15 @@ import { parseUrl } from '../domain/url.ts';
 import { decodeConfigStatus } from './codec/config-status.ts';
 import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
-import { decodeLease } from './codec/lease.ts';
+import { decodeLease } from './codec/lease-key.ts';
 import { decodeMember, decodeNewerMember } from './codec/member.ts';
-import { decodeUpgradeProgress } from './codec/progress.ts';
-import { describe, readWith, type Complain } from './codec/reading.ts';
+import { decodeUpgradeProgress } from './codec/progress-fields.ts';
+import { type Complain, describe, readWith } from './codec/reading.ts';
 import { decodeLeaderHistory, decodeRoster } from './codec/records.ts';
 import { decodeRemovals } from './codec/slot-drops.ts';
 import { decodeSlotRequests } from './codec/slot-requests.ts';
 import { decodeOptime, decodeStatus } from './codec/status.ts';
-import { placeOf, type KeyPlace, type ScopeKeys } from './keys.ts';
+import { type KeyPlace, placeOf, type ScopeKeys } from './keys.ts';
 import type { KvEntry, PrefixRead } from './port.ts';
 
 /** Reads the value of the key `config`: `src/config/dynamic.ts`, handed in because the codec knows only Consul. */

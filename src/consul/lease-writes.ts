@@ -1,7 +1,7 @@
 // The transactions of the extended lease. Raft orders them, so a heartbeat and an eviction never both succeed.
 
 import type { ActionOf } from '../domain/action.ts';
-import { encodeLease } from './codec/lease.ts';
+import { encodeLease } from './codec/lease-key.ts';
 import { memberKey, type ScopeKeys } from './keys.ts';
 import type { TxnOperation } from './port.ts';
 

@@ -1,6 +1,6 @@
 import type { ActionOf, Remembered } from '../domain/action.ts';
 import { encodeFailsafe, encodeSync, encodeTerms } from './codec/lead.ts';
-import { encodeLease } from './codec/lease.ts';
+import { encodeLease } from './codec/lease-key.ts';
 import type { ScopeKeys } from './keys.ts';
 import type { TxnOperation } from './port.ts';
 

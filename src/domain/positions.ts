@@ -1,7 +1,7 @@
 import type { Lsn } from './lsn.ts';
 import type { SkipWindow, TimelineRange } from './wal-skip.ts';
 
-/** What a primary remembers about its consumers' positions and its own WAL (`view/slots/positions.ts`). */
+/** What a primary remembers about its consumers' positions and its own WAL (`slots/view/positions.ts`). */
 export interface PositionMemory {
   /** How fast its WAL grew in the last full second. The next measurement begins from `lsn` at `atMs`. */
   readonly pace: { readonly lsn: Lsn; readonly atMs: number; readonly bytesPerSecond: number } | null;

@@ -1,15 +1,15 @@
+import { leaderName } from '../../src/domain/cluster.ts';
+import { templatesSince } from '../../src/slots/view/method.ts';
 import { Consumer } from '../demo/consumer.ts';
 import { Writer } from '../demo/writer.ts';
-import { leaderName } from '../../src/domain/cluster.ts';
-import { startCluster, type SandboxCluster } from '../sandbox/cluster.ts';
+import { type SandboxCluster, startCluster } from '../sandbox/cluster.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
-import { templatesSince } from '../../src/view/slots/method.ts';
 import { untilAllRun } from '../support/cluster-state.ts';
 import { eventually } from '../support/eventually.ts';
-import { seriesOf, type Series } from '../support/figures/statistics.ts';
-import { measureCost, type Cost, type IdleAndLoad } from './cost.ts';
+import { type Series, seriesOf } from '../support/figures/statistics.ts';
+import { type Cost, type IdleAndLoad, measureCost } from './cost.ts';
 import { outagesAtOnce, watchOutages } from './downtime.ts';
-import { measureLatency, type Latency } from './latency.ts';
+import { type Latency, measureLatency } from './latency.ts';
 import { measureSlotsUnderLoad } from './slots-under-load.ts';
 
 const configSamples = 3;

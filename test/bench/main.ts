@@ -3,10 +3,10 @@
 
 import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
+import { nativeSince } from '../../src/slots/view/method.ts';
 import { missingToManage } from '../sandbox/binaries.ts';
-import { findPostgres, oldestMajor } from '../sandbox/locate.ts';
-import { nativeSince } from '../../src/view/slots/method.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
+import { findPostgres, oldestMajor } from '../sandbox/locate.ts';
 import { agentOf } from '../suites/upgrade/agent-of.ts';
 import { inSandbox } from '../support/figures/jobs.ts';
 import { round } from '../support/figures/statistics.ts';
@@ -17,7 +17,7 @@ import { measureManagedCost } from './cost.ts';
 import { drillReport, type DrillRun, measureDrill } from './drill.ts';
 import { measureFailovers } from './failovers.ts';
 import { measureNative } from './native.ts';
-import { costReport, failoversReport, scaleReport, slotsReport, type ScaleRun } from './report.ts';
+import { costReport, failoversReport, scaleReport, type ScaleRun, slotsReport } from './report.ts';
 import type { Keeper } from './scale-pair.ts';
 import { measureScale } from './scale.ts';
 import { soakReport } from './soak/report.ts';

@@ -1,16 +1,16 @@
 import { describe, expect, test } from 'vitest';
-import { agentConfig } from '../../src/cli/agent.ts';
-import { localFindings } from '../../src/cli/doctor/checkup.ts';
-import { dryTurn } from '../../src/dry-turn.ts';
-import { openPorts } from '../../src/ports.ts';
+import { openPorts } from '../../src/agent/ports.ts';
+import { agentConfig } from '../../src/commands/agent.ts';
+import { localFindings } from '../../src/commands/doctor/checkup.ts';
+import { dryTurn } from '../../src/commands/dry-turn.ts';
+import { findConsul } from '../sandbox/locate.ts';
+import { run } from '../sandbox/run.ts';
 import { signalProcess } from '../sandbox/system.ts';
-import { editFile } from '../support/member-file.ts';
 import { untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
-import { passingInstances, serviceChecks, type ServiceCheck } from '../support/services.ts';
+import { editFile } from '../support/member-file.ts';
+import { passingInstances, type ServiceCheck, serviceChecks } from '../support/services.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
-import { run } from '../sandbox/run.ts';
-import { findConsul } from '../sandbox/locate.ts';
 
 // Consul itself would copy a new text to the catalog after about five minutes.
 const waiting = { timeout: 60_000, interval: 200 };

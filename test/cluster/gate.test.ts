@@ -1,8 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
+import { nativeSince } from '../../src/slots/view/method.ts';
 import { Consumer } from '../demo/consumer.ts';
 import { Writer } from '../demo/writer.ts';
-import { nativeSince } from '../../src/view/slots/method.ts';
-import { memberSlots, twoStandbys, useCluster } from '../support/cluster.ts';
 import {
   followPromoted,
   timeoutMs,
@@ -11,6 +10,7 @@ import {
   untilProblem,
   untilReady,
 } from '../support/cluster-state.ts';
+import { memberSlots, twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { postgresMajorsSince } from '../support/majors.ts';
 import { slowdown } from '../support/slowdown.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { currentStatus } from '../../src/cluster/members.ts';
 import { parseLsn } from '../../src/domain/lsn.ts';
-import { nativeSince, templatesSince } from '../../src/view/slots/method.ts';
+import { nativeSince, templatesSince } from '../../src/slots/view/method.ts';
 import { slotsOn, startedAt, timeoutMs, untilLeads, untilReady, untilVerdict } from '../support/cluster-state.ts';
 import { memberSlots, oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';

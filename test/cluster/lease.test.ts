@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { describe, expect, test } from 'vitest';
-import { evictableIn } from '../../src/cluster/lease.ts';
-import { readGuard } from '../../src/lifeline/guard-file.ts';
+import { evictableIn } from '../../src/cluster/witnesses.ts';
+import { readGuard } from '../../src/manage/lifeline/guard-file.ts';
 import { startedAt, timeoutMs } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';

@@ -1,21 +1,21 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { Difference } from '../../src/cli/doctor/takeover/difference.ts';
+import type { Difference } from '../../src/commands/doctor/takeover/difference.ts';
 import { Consumer } from '../demo/consumer.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
 import { StageBook } from '../support/adoption/stage-book.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { primaryByRest } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
 import { gitUrlOfWorkingCopy, npmInstall } from '../support/npm-install.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
-import { memberState, previewedState, type MemberState } from '../support/patroni/member-state.ts';
+import { memberState, type MemberState, previewedState } from '../support/patroni/member-state.ts';
 import { MixedCluster } from '../support/patroni/mixed.ts';
 import { passingInstances } from '../support/services.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
-import { isCiSelection } from '../support/extent.ts';
 
 const waiting = { timeout: 120_000, interval: 500 };
 /** The consumer of `orders` reads all the time. That of `audit` first connects after the failover. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { exitCodes } from '../../src/cli/exit-code.ts';
+import { exitCodes } from '../../src/commands/exit-code.ts';
 import { eventKinds } from '../../src/report/words/wording.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
 import { useCluster } from '../support/cluster.ts';

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { assess } from '../../src/cluster/assessment.ts';
 import { isHarmless } from '../../src/cluster/outlook.ts';
 import type { ClusterKeys } from '../../src/domain/cluster.ts';
-import { templatesSince } from '../../src/view/slots/method.ts';
+import { templatesSince } from '../../src/slots/view/method.ts';
 import { type PostgresServer, startPrimary } from '../sandbox/postgres-server.ts';
 import { signalProcess } from '../sandbox/system.ts';
 import { startedAt, timeoutMs, untilLeads, untilReady, untilSlots } from '../support/cluster-state.ts';

@@ -1,4 +1,4 @@
-import type { AgentPorts } from '../../src/agent-ports.ts';
+import type { AgentPorts } from '../../src/agent/agent-ports.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
 import type { LogicalSlot } from '../../src/domain/slot.ts';
 import { isTemplateName } from '../../src/domain/template.ts';

@@ -1,4 +1,4 @@
-import type { AgentPorts } from '../../src/agent-ports.ts';
+import type { AgentPorts } from '../../src/agent/agent-ports.ts';
 import type { TxnOperation } from '../../src/consul/port.ts';
 import { maxLsn } from '../../src/domain/lsn.ts';
 import type { PgServer } from './pg-server.ts';

@@ -1,5 +1,5 @@
 import { keyOf } from '../../src/domain/action.ts';
-import { partsOf } from '../../src/view/observation.ts';
+import { partsOf } from '../../src/turn/observation.ts';
 import type { Judge } from './judge.ts';
 import type { AgentRun } from './sim-agent.ts';
 

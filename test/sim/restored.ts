@@ -1,7 +1,7 @@
+import { ledgerAfterRestore } from '../../src/commands/backup/postgres/remember-slots.ts';
+import { slotsToPlace } from '../../src/commands/backup/postgres/slots-to-place.ts';
 import { decodeSlotHistory } from '../../src/consul/codec/history.ts';
 import { formatLsn, type Lsn, maxLsn } from '../../src/domain/lsn.ts';
-import { ledgerAfterRestore } from '../../src/postgres/backup/remember-slots.ts';
-import { slotsToPlace } from '../../src/postgres/backup/slots-to-place.ts';
 import { emptyLedger } from '../../src/postgres/files/ledger.ts';
 import { skippedBy } from './oracle.ts';
 import type { PgServer } from './pg-server.ts';

@@ -1,5 +1,5 @@
 import { formatLsn } from '../../src/domain/lsn.ts';
-import { slotBackupsSince } from '../../src/postgres/backup/note-pace.ts';
+import { slotBackupsSince } from '../../src/slots/postgres/backup/note-pace.ts';
 import { asksForRestart, type Goal, unaidedMs } from './at-rest.ts';
 import { Checks } from './checks.ts';
 import { heal, trouble } from './histories.ts';

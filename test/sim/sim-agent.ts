@@ -1,10 +1,10 @@
 import { Subject, type Subscription } from 'rxjs';
-import type { AgentPorts, AgentSettings } from '../../src/agent-ports.ts';
-import { agent, type LearntTurn } from '../../src/agent.ts';
-import type { Leaving } from '../../src/domain/lead.ts';
+import type { AgentPorts, AgentSettings } from '../../src/agent/agent-ports.ts';
+import { agent, type LearntTurn } from '../../src/agent/agent.ts';
 import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
 import { scopeKeys } from '../../src/consul/keys.ts';
 import type { Tags } from '../../src/domain/config.ts';
+import type { Leaving } from '../../src/domain/lead.ts';
 import { tagsFrom } from '../../src/domain/tags.ts';
 
 export const simKeys = scopeKeys('service', 'sim');

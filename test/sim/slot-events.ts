@@ -1,6 +1,6 @@
 import type { ServerLook } from '../../src/domain/server.ts';
 import { isTemplateName } from '../../src/domain/template.ts';
-import { logicalSlots } from '../../src/view/select.ts';
+import { logicalSlots } from '../../src/turn/select.ts';
 import { later } from './event.ts';
 import type { PgServer } from './pg-server.ts';
 import type { LogicalPgSlot } from './pg-slot.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AgentPorts } from '../../src/agent-ports.ts';
+import type { AgentPorts } from '../../src/agent/agent-ports.ts';
 import type { TxnOperation } from '../../src/consul/port.ts';
 import { withoutGaps } from './mutants.ts';
 import { seedsOf } from './seed-range.ts';

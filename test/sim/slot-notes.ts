@@ -1,4 +1,4 @@
-import type { AgentPorts } from '../../src/agent-ports.ts';
+import type { AgentPorts } from '../../src/agent/agent-ports.ts';
 import type { Ledger } from '../../src/domain/local.ts';
 import { formatLsn, type Lsn } from '../../src/domain/lsn.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
@@ -12,8 +12,8 @@ import {
   type NotedRow,
   seenNow,
   type Written,
-} from '../../src/postgres/backup/note-pace.ts';
-import type { UnrestorableSlot } from '../../src/postgres/backup/slot-backup.ts';
+} from '../../src/slots/postgres/backup/note-pace.ts';
+import type { UnrestorableSlot } from '../../src/slots/postgres/backup/slot-backup.ts';
 import type { PgServer } from './pg-server.ts';
 import type { LogicalPgSlot } from './pg-slot.ts';
 import type { Branch } from './wal.ts';

@@ -1,5 +1,5 @@
 /**
- * A rule of `src/plan/SPEC.md` or `src/plan/LEADERSHIP-SPEC.md`, or a group of invariants that has no number there.
+ * A rule of `src/slots/SPEC.md` or `src/manage/SPEC.md`, or a group of invariants that has no number there.
  * `invariants.ts` lists what belongs to each.
  */
 export type Rule =

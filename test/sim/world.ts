@@ -1,6 +1,6 @@
 import { NEVER } from 'rxjs';
-import type { AgentPorts } from '../../src/agent-ports.ts';
-import type { LearntTurn } from '../../src/agent.ts';
+import type { AgentPorts } from '../../src/agent/agent-ports.ts';
+import type { LearntTurn } from '../../src/agent/agent.ts';
 import type { Tags } from '../../src/domain/config.ts';
 import { majorOf } from '../../src/domain/version.ts';
 import { ServerError } from '../../src/postgres/port.ts';

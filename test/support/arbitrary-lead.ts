@@ -4,8 +4,8 @@ import { type ClusterKeys, leaderName } from '../../src/domain/cluster.ts';
 import type { ClusterState, DiskState } from '../../src/domain/disk.ts';
 import type { Term } from '../../src/domain/lead.ts';
 import type { ServerTrouble } from '../../src/domain/server.ts';
-import { noLeadMemory } from '../../src/view/lead/lead-memory.ts';
-import type { LocalView, View } from '../../src/view/view.ts';
+import { noLeadMemory } from '../../src/manage/view/lead-memory.ts';
+import type { LocalView, View } from '../../src/turn/view.ts';
 import {
   aDisk,
   aRequest,

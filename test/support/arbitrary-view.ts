@@ -5,8 +5,8 @@ import { type DynamicConfig, type FailoverSlotsConfig, noTags } from '../../src/
 import type { LedgerSlot } from '../../src/domain/local.ts';
 import type { ServerTrouble } from '../../src/domain/server.ts';
 import type { Slot, WalStatus } from '../../src/domain/slot.ts';
-import { verdictsOf } from '../../src/view/slots/verdict.ts';
-import type { View } from '../../src/view/view.ts';
+import { verdictsOf } from '../../src/slots/view/verdict.ts';
+import type { View } from '../../src/turn/view.ts';
 import { aConfig, aFailure, declared } from './situations.ts';
 import {
   aKey,

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { FailoverSlotsConfig } from '../../src/domain/config.ts';
 import type { Slot } from '../../src/domain/slot.ts';
-import type { View } from '../../src/view/view.ts';
+import type { View } from '../../src/turn/view.ts';
 import { anyView, clusterKeys, configs, lostFrom, lsn, maybe, statuses, usually, views } from './arbitrary-view.ts';
 import { aLogicalSlot, aPhysicalSlot } from './turns.ts';
 

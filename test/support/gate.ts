@@ -1,12 +1,12 @@
+import { plan } from '../../src/agent/plan/plan.ts';
+import { fold } from '../../src/agent/view/fold.ts';
 import type { ActionOf } from '../../src/domain/action.ts';
 import type { FailoverSlotsConfig } from '../../src/domain/config.ts';
 import type { Problem } from '../../src/domain/problem.ts';
 import type { ServerLook, ServerSettings } from '../../src/domain/server.ts';
 import type { PhysicalSlot } from '../../src/domain/slot.ts';
-import { plan } from '../../src/plan/plan.ts';
-import { gateReport, planStandbyGate } from '../../src/plan/slots/standby-gate.ts';
-import { fold } from '../../src/view/fold.ts';
-import type { View } from '../../src/view/view.ts';
+import { gateReport, planStandbyGate } from '../../src/slots/plan/standby-gate.ts';
+import type { View } from '../../src/turn/view.ts';
 import { aConfig, actionsOf, after, done } from './situations.ts';
 import { aKey, aLedger, aMember, aPhysicalSlot, aPrimaryLook, aView, nowMs, sessionOf, someKeys } from './turns.ts';
 

@@ -5,14 +5,14 @@ import type { ControlData, DiskState } from '../../src/domain/disk.ts';
 import type { Bid, FailoverRequest, Term } from '../../src/domain/lead.ts';
 import type { ManagedSelf, ServerPlan } from '../../src/domain/managed.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
-import { ownBid } from '../../src/plan/lead/race.ts';
-import { wantedServerPlan } from '../../src/plan/lead/server-plan.ts';
-import { planTermRecord } from '../../src/plan/lead/terms.ts';
-import type { ConfiguredMemory, DataMemory, LeadMemory, Vacancy } from '../../src/view/lead-state.ts';
-import { noLeadMemory } from '../../src/view/lead/lead-memory.ts';
-import { configOf } from '../../src/view/select.ts';
-import { verdictsOf } from '../../src/view/slots/verdict.ts';
-import type { LocalView, Self, View } from '../../src/view/view.ts';
+import { ownBid } from '../../src/manage/plan/race.ts';
+import { wantedServerPlan } from '../../src/manage/plan/server-plan.ts';
+import { planTermRecord } from '../../src/manage/plan/terms.ts';
+import { noLeadMemory } from '../../src/manage/view/lead-memory.ts';
+import { verdictsOf } from '../../src/slots/view/verdict.ts';
+import type { ConfiguredMemory, DataMemory, LeadMemory, Vacancy } from '../../src/turn/lead-state.ts';
+import { configOf } from '../../src/turn/select.ts';
+import type { LocalView, Self, View } from '../../src/turn/view.ts';
 import { aKey, aMember, aSelf, aView, nowMs, nowWallMs, sessionOf, someKeys, systemIdentifier } from './turns.ts';
 
 /**

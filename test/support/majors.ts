@@ -1,8 +1,8 @@
 import process from 'node:process';
 import type { Method } from '../../src/domain/slot.ts';
+import { nativeSince, templatesSince } from '../../src/slots/view/method.ts';
 import { missingToManage, type PostgresBinaries } from '../sandbox/binaries.ts';
 import { findPostgres, oldestMajor } from '../sandbox/locate.ts';
-import { nativeSince, templatesSince } from '../../src/view/slots/method.ts';
 import { isQuick, isStrict } from './extent.ts';
 
 // One for each way of following a slot: 15 has file copies only, 17 has templates and native failover slots.

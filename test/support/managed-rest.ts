@@ -1,18 +1,18 @@
-import type { ConsulPort } from '../../src/consul/port.ts';
-import { decodeKeys } from '../../src/consul/codec.ts';
+import { plan } from '../../src/agent/plan/plan.ts';
+import { fold } from '../../src/agent/view/fold.ts';
 import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
-import { scopeKeys } from '../../src/consul/keys.ts';
+import { decodeKeys } from '../../src/consul/codec.ts';
 import { encodeMember } from '../../src/consul/codec/member.ts';
+import { scopeKeys } from '../../src/consul/keys.ts';
+import type { ConsulPort } from '../../src/consul/port.ts';
 import type { Member } from '../../src/domain/cluster.ts';
 import type { AgentRequest } from '../../src/domain/request.ts';
-import type { Hold } from '../../src/plan/intent.ts';
-import { plan } from '../../src/plan/plan.ts';
-import { fold } from '../../src/view/fold.ts';
-import type { View } from '../../src/view/view.ts';
-import { ConsulState } from '../sim/consul-state.ts';
-import type { Undated } from './situations.ts';
 import type { BasicCredentials } from '../../src/report/rest/access.ts';
+import type { Hold } from '../../src/turn/intent.ts';
+import type { View } from '../../src/turn/view.ts';
+import { ConsulState } from '../sim/consul-state.ts';
 import { openAccess, startRest } from './rest.ts';
+import type { Undated } from './situations.ts';
 import { aMember, aView, nowMs, nowWallMs, systemIdentifier } from './turns.ts';
 
 const names = scopeKeys('service', 'demo');

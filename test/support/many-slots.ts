@@ -1,6 +1,6 @@
 import type { LogicalSlotReport } from '../../src/domain/cluster.ts';
 import type { LogicalSlot } from '../../src/domain/slot.ts';
-import type { View } from '../../src/view/view.ts';
+import type { View } from '../../src/turn/view.ts';
 import { aConfig, declared, statusKey } from './situations.ts';
 import { aKey, aLedger, aLogicalReport, aLogicalSlot, aView, someKeys } from './turns.ts';
 

@@ -2,8 +2,8 @@ import type { ClusterKeys, LogicalSlotReport, Member } from '../../src/domain/cl
 import type { DynamicConfig, FailoverSlotsConfig } from '../../src/domain/config.ts';
 import type { ServerLook, ServerSettings } from '../../src/domain/server.ts';
 import type { LogicalSlot, Slot } from '../../src/domain/slot.ts';
-import type { View } from '../../src/view/view.ts';
-import { after, aConfig, statusKey } from './situations.ts';
+import type { View } from '../../src/turn/view.ts';
+import { aConfig, after, statusKey } from './situations.ts';
 import {
   aKey,
   aLogicalReport,

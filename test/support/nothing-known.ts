@@ -1,4 +1,4 @@
-import type { KnownOfSlots } from '../../src/view/slots/ledger.ts';
+import type { KnownOfSlots } from '../../src/slots/view/ledger.ts';
 
 /** The last argument of `ledgerAfterLook`, for a look without a view. */
 export const nothingKnown: KnownOfSlots = {

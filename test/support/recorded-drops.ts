@@ -1,5 +1,5 @@
-import { wantedSlotHistory } from '../../src/plan/slots/slot-history.ts';
-import type { View } from '../../src/view/view.ts';
+import { wantedSlotHistory } from '../../src/slots/plan/slot-history.ts';
+import type { View } from '../../src/turn/view.ts';
 
 /** The View once `slot_history` has what the agent wants to write. A primary drops a slot only then. */
 export function withDropsRecorded(view: View): View {

@@ -1,13 +1,13 @@
-import { sentenceOf } from '../../src/domain/reason.ts';
+import { plan } from '../../src/agent/plan/plan.ts';
+import { fold } from '../../src/agent/view/fold.ts';
 import type { Action, ActionFailure, ActionKind, ActionOf, Outcome, ResultOf } from '../../src/domain/action.ts';
 import type { ClusterKeys, LogicalSlotReport, Status, StatusExtras } from '../../src/domain/cluster.ts';
 import type { DynamicConfig, FailoverSlotsConfig } from '../../src/domain/config.ts';
-import type { ServerLook, ServerSettings } from '../../src/domain/server.ts';
-import { plan } from '../../src/plan/plan.ts';
-import { fold } from '../../src/view/fold.ts';
-import type { Observation } from '../../src/view/observation.ts';
 import { defaultConfig } from '../../src/domain/default-config.ts';
-import type { Failure, LocalView, View } from '../../src/view/view.ts';
+import { sentenceOf } from '../../src/domain/reason.ts';
+import type { ServerLook, ServerSettings } from '../../src/domain/server.ts';
+import type { Observation } from '../../src/turn/observation.ts';
+import type { Failure, LocalView, View } from '../../src/turn/view.ts';
 import { aKey, aStatus, aView, nowMs, nowWallMs, someKeys } from './turns.ts';
 
 /** Short ways to the situations that planner tests are about, on top of the builders in `turns.ts`. */

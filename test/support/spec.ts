@@ -40,10 +40,10 @@ export function rulesIn(name: string, markdown: string): readonly Rule[] {
 
 /**
  * The numbers of rules that a comment, a title or the simulator cites: `(S3, S4)`, `(S4: because …)`, `(rule S2)`,
- * `(plan/SPEC.md, C8)`, `L7: …` at the start of a comment or a text, and `| 'S1'` in a type. Other numbers pass for none.
+ * `(slots/SPEC.md, C8)`, `L7: …` at the start of a comment or a text, and `| 'S1'` in a type. Other numbers pass for none.
  */
 export function citationsIn(text: string): readonly string[] {
-  const inParentheses = String.raw`\((?:rules? |(?:plan/)?(?:LEADERSHIP-)?SPEC(?:\.md)?,? )?(${numbers})[):]`;
+  const inParentheses = String.raw`\((?:rules? |(?:slots/|manage/)?SPEC(?:\.md)?,? )?(${numbers})[):]`;
   const atStart = String.raw`(?:^(?:- )?|['"\x60]|/\*\*? |\* |// )(${numbers}): `;
   const inType = String.raw`\| '(${number})'`;
   const found = text.matchAll(new RegExp(`${inParentheses}|${atStart}|${inType}`, 'gm'));

@@ -1,6 +1,6 @@
 import { syncSays } from '../../src/cluster/sync.ts';
 import type { SyncState } from '../../src/domain/lead.ts';
-import type { View } from '../../src/view/view.ts';
+import type { View } from '../../src/turn/view.ts';
 import { actionsOf } from './situations.ts';
 
 /** The promise that the plan writes to the key `sync`, without the listed data; undefined = the promise stays. */

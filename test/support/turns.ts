@@ -1,17 +1,24 @@
-import type { Key, KeyStamp, Member, Status } from '../../src/domain/cluster.ts';
-import { noKeys, type ClusterKeys, type LogicalSlotReport } from '../../src/domain/cluster.ts';
+import { plan, type Plan, type Turn } from '../../src/agent/plan/plan.ts';
+import { initialView } from '../../src/agent/view/fold.ts';
+import {
+  type ClusterKeys,
+  type Key,
+  type KeyStamp,
+  type LogicalSlotReport,
+  type Member,
+  noKeys,
+  type Status,
+} from '../../src/domain/cluster.ts';
 import { noTags } from '../../src/domain/config.ts';
+import { defaultConfig } from '../../src/domain/default-config.ts';
 import type { Ledger } from '../../src/domain/local.ts';
 import type { Lsn } from '../../src/domain/lsn.ts';
 import type { Reason } from '../../src/domain/reason.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
 import type { LogicalSlot, PhysicalSlot, SlotPosition } from '../../src/domain/slot.ts';
-import { plan, type Plan, type Turn } from '../../src/plan/plan.ts';
-import { initialView } from '../../src/view/fold.ts';
-import { defaultConfig } from '../../src/domain/default-config.ts';
-import { noHealth } from '../../src/view/health.ts';
-import { verdictsOf } from '../../src/view/slots/verdict.ts';
-import type { Self, View } from '../../src/view/view.ts';
+import { verdictsOf } from '../../src/slots/view/verdict.ts';
+import { noHealth } from '../../src/turn/health.ts';
+import type { Self, View } from '../../src/turn/view.ts';
 
 /**
  * A cluster at rest, seen by one of its members: `alpha` is the primary, `beta` streams from it, and both have the

@@ -3,9 +3,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { identifiers, serverIdentifier, shell, sql, typed } from '../../src/base/command.ts';
-import { commitFindings } from '../../src/cli/doctor/subscription-checkup.ts';
-import { adviceLines } from '../../src/cli/terminal/advice-lines.ts';
 import { redact } from '../../src/base/redact.ts';
+import { commitFindings } from '../../src/commands/doctor/subscription-checkup.ts';
+import { adviceLines } from '../../src/commands/terminal/advice-lines.ts';
 import { awkwardNames } from '../support/awkward-names.ts';
 import { commandsIn } from '../support/typed-fix.ts';
 

@@ -33,7 +33,7 @@ function filesBelow(folder: string): readonly SourceFile[] {
 
 const source = filesBelow('src');
 const byName = new Map(source.map((file) => [file.name, file]));
-/** `src/plan/slots/copy.ts` is of `plan`, `src/agent.ts` of `agent.ts`. */
+/** `src/slots/plan/copy.ts` is of `plan`, `src/agent/agent.ts` of `agent.ts`. */
 const folderOf = (name: string): string => name.split('/')[1] ?? name;
 const inFolders = (...folders: readonly string[]) => source.filter(({ name }) => folders.includes(folderOf(name)));
 const packagesOf = (file: SourceFile): readonly string[] => file.imports.filter((name) => !name.startsWith('src/'));
@@ -262,7 +262,7 @@ describe('files', () => {
     const entries = [
       'src/bin.ts',
       'src/main.ts',
-      'src/lifeline/main.ts',
+      'src/manage/lifeline/main.ts',
       'src/report/rest/front-thread.ts',
       'src/page/main.ts',
       ...['scripts', 'test/bench'].flatMap(filesBelow).flatMap(({ imports }) => imports),
@@ -351,7 +351,7 @@ describe('the names of stored files', () => {
 });
 
 describe('the rules in src/plan', () => {
-  const specs = ['src/plan/SPEC.md', 'src/plan/LEADERSHIP-SPEC.md'].map((name) => {
+  const specs = ['src/slots/SPEC.md', 'src/manage/SPEC.md'].map((name) => {
     const markdown = readFileSync(path.join(root, name), 'utf8');
     return { name, markdown, rules: rulesIn(name, markdown) };
   });

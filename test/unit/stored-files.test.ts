@@ -2,19 +2,19 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { allStoredFiles } from '../../src/domain/stored-files.ts';
-import { forgetMemberSettings } from '../../src/postgres/backup/member-state.ts';
 import { oneAtATime } from '../../src/base/one-at-a-time.ts';
+import { forgetMemberSettings } from '../../src/commands/backup/postgres/member-state.ts';
+import { withoutTrace } from '../../src/commands/upgrade/postgres/without-trace.ts';
+import { allStoredFiles } from '../../src/domain/stored-files.ts';
+import { layoutOnDisk } from '../../src/manage/postgres/data/kept-layout.ts';
+import { removeOwnFiles } from '../../src/manage/postgres/rebuild/clone.ts';
+import { expectEmpty, giveUpAside } from '../../src/manage/postgres/rebuild/empty-directory.ts';
 import type { ManagedContext } from '../../src/postgres/control/managed-context.ts';
-import { layoutOnDisk } from '../../src/postgres/data/kept-layout.ts';
 import { contentsOf, isWalEntry } from '../../src/postgres/files/data-entries.ts';
 import { newerFilesOf } from '../../src/postgres/files/newer-files.ts';
 import { placeOf } from '../../src/postgres/files/place.ts';
 import { forgetOriginal } from '../../src/postgres/files/restored-files.ts';
 import type { ManagedServerSettings } from '../../src/postgres/managed-settings.ts';
-import { removeOwnFiles } from '../../src/postgres/rebuild/clone.ts';
-import { expectEmpty, giveUpAside } from '../../src/postgres/rebuild/empty-directory.ts';
-import { withoutTrace } from '../../src/postgres/upgrade/without-trace.ts';
 import { pathOf, storedFileTables, withTables } from '../support/docs/stored-files.ts';
 import { systemClock } from '../support/system-clock.ts';
 

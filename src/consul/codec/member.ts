@@ -6,30 +6,30 @@ import { splitLegacyUrl, withoutCredentials } from './connection-url.ts';
 import { consumersToJson, readConsumers } from './consumers.ts';
 import { formerPrimaryToJson, readFormerPrimary } from './former-primary.ts';
 import { bidToJson, candidacyToJson, readBid, readCandidacy } from './lead.ts';
+import { readWitness } from './lease-key.ts';
 import { packedText, unpacked } from './packed.ts';
-import { readWitness } from './lease.ts';
-import { progressToJson, readProgress } from './progress.ts';
-import { readReplicationExtras, replicationExtrasToJson } from './replication.ts';
-import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
 import { pendingRestartToJson, readPendingRestart } from './pending-restart.ts';
+import { progressToJson, readProgress } from './progress-fields.ts';
 import {
   arrayField,
+  type Complain,
   countField,
   describe,
   fieldOf,
   flagField,
   isObject,
+  type Json,
+  type JsonObject,
   lsnField,
   objectField,
-  readLsn,
   parseJson,
+  readLsn,
   readMap,
   textField,
   timelineField,
-  type Complain,
-  type Json,
-  type JsonObject,
 } from './reading.ts';
+import { readReplicationExtras, replicationExtrasToJson } from './replication.ts';
+import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
 import { physicalReportToJson, readPhysicalReport, readSlotVerdict, slotVerdictToJson } from './slot-reports.ts';
 import { lsnToJson, mapToJson, optionalLsnToJson, withoutNulls } from './writing.ts';
 

@@ -49,7 +49,7 @@ export function createMonitor(
         postmaster !== null && (isSilent || (storage ?? process) !== null) ? sampleActivity(postmaster) : null;
       last = now;
       const isMeasured = before !== null && now !== null && now.size > 0;
-      // While looks succeed, the WAL position is the better sign of progress (`view/health.ts`).
+      // While looks succeed, the WAL position is the better sign of progress (`turn/health.ts`).
       const isWriting = isSilent && isMeasured && hasWritten(before, now);
       const isBlind = now !== null && (await isAgentsOwnStall(now));
       const isExcused = storage?.kind === 'storage_stalled' && (isWriting || isBlind);

@@ -1,13 +1,13 @@
+import type { Plan } from '../../agent/plan/plan.ts';
+import { isRepeatedMessage } from '../../base/repeated-message.ts';
 import { timesIn } from '../../cluster/config.ts';
 import { type Action, type Done, isDone, type Outcome } from '../../domain/action.ts';
 import { codeOf, sentenceOf } from '../../domain/reason.ts';
 import { isTemplateName } from '../../domain/template.ts';
-import type { Plan } from '../../plan/plan.ts';
-import type { View } from '../../view/view.ts';
-import { causeOf } from '../words/attempts.ts';
+import type { View } from '../../turn/view.ts';
 import type { AgentEvent, ServerWork } from '../event/event.ts';
 import { isSaidAgain, settledMs } from '../event/loudness.ts';
-import { isRepeatedMessage } from '../../base/repeated-message.ts';
+import { causeOf } from '../words/attempts.ts';
 
 /**
  * The events that follow from one outcome, and not from comparing two views: something was done, with this result.

@@ -2,7 +2,7 @@ import { equal } from '../../base/equal.ts';
 import { printable, shorten } from '../../base/printable.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
 import { slotKeysFolder } from '../../domain/slot-key.ts';
-import type { View } from '../../view/view.ts';
+import type { View } from '../../turn/view.ts';
 
 type InForce = Pick<View, 'config' | 'configText'>;
 

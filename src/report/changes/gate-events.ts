@@ -1,7 +1,7 @@
 import { equal } from '../../base/equal.ts';
 import type { GateReport } from '../../domain/cluster.ts';
-import { gateReport } from '../../plan/slots/standby-gate.ts';
-import type { View } from '../../view/view.ts';
+import { gateReport } from '../../slots/plan/standby-gate.ts';
+import type { View } from '../../turn/view.ts';
 import type { AgentEvent } from '../event/event.ts';
 
 /** A change of the slots that consumers of this primary wait for. */

@@ -2,12 +2,12 @@ import { standbysUnder, syncLeaderIn } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { type Reason, type ReasonCode, sentenceOf } from '../../domain/reason.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
-import { leadershipOf } from '../../plan/lead/states.ts';
-import { answeringServer } from '../../view/health.ts';
-import { isEvicted } from '../../view/lead/seen-lease.ts';
-import { configOf, isPaused } from '../../view/select.ts';
-import { usualLeaseMs } from '../../view/tenure.ts';
-import type { View } from '../../view/view.ts';
+import { leadershipOf } from '../../manage/plan/states.ts';
+import { isEvicted } from '../../manage/view/seen-lease.ts';
+import { answeringServer } from '../../turn/health.ts';
+import { configOf, isPaused } from '../../turn/select.ts';
+import { usualLeaseMs } from '../../turn/tenure.ts';
+import type { View } from '../../turn/view.ts';
 import type { AgentEvent, LeadershipChange } from '../event/event.ts';
 
 /**

@@ -1,12 +1,12 @@
+import type { Turn } from '../../agent/plan/plan.ts';
+import { equal } from '../../base/equal.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
-import type { Turn } from '../../plan/plan.ts';
+import { freshLook } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
 import { isToldByLeader } from '../event/echo.ts';
-import { freshLook } from '../../view/select.ts';
-import type { View } from '../../view/view.ts';
 import type { AgentEvent } from '../event/event.ts';
 import { settledMs } from '../event/loudness.ts';
-import { equal } from '../../base/equal.ts';
 
 /** A problem, and what has been reported about it. */
 interface ToldProblem {

@@ -1,8 +1,8 @@
 import { saidSlot, saidVerdict } from '../../domain/check.ts';
 import { isSameReason } from '../../domain/reason.ts';
 import type { Gap, SlotVerdict, Verdict } from '../../domain/slot.ts';
-import { followedSlots, freshLook } from '../../view/select.ts';
-import type { View, Memory } from '../../view/view.ts';
+import { followedSlots, freshLook } from '../../turn/select.ts';
+import type { Memory, View } from '../../turn/view.ts';
 import { isToldByLeader } from '../event/echo.ts';
 import type { AgentEvent } from '../event/event.ts';
 import { slotLoudnessOf } from '../event/loudness.ts';

@@ -1,16 +1,16 @@
+import type { Turn } from '../../agent/plan/plan.ts';
+import { lastAliveAtMs } from '../../agent/view/records/outage.ts';
+import { noWitness, witnessAfter } from '../../agent/view/records/sightings.ts';
 import type { Left } from '../../domain/lead.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Gap } from '../../domain/slot.ts';
-import type { Turn } from '../../plan/plan.ts';
-import type { Observation } from '../../view/observation.ts';
-import { lastAliveAtMs } from '../../view/records/outage.ts';
-import { noWitness, witnessAfter } from '../../view/records/witness.ts';
-import { announcementOf, eventsOf, failureEvents } from './action-events.ts';
+import type { Observation } from '../../turn/observation.ts';
 import type { AgentEvent } from '../event/event.ts';
-import { eventsBetween } from './events.ts';
 import { settledMs } from '../event/loudness.ts';
+import { announcementOf, eventsOf, failureEvents } from './action-events.ts';
+import { eventsBetween } from './events.ts';
 import { problemEvents, type ToldProblems } from './problem-events.ts';
-import { verdictEvents, type ToldSlots } from './slot-events.ts';
+import { type ToldSlots, verdictEvents } from './slot-events.ts';
 import { type ToldWaits, waitEvents } from './waits.ts';
 
 /** A turn, and the observation that caused it. */

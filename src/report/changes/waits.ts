@@ -1,6 +1,6 @@
+import type { Turn } from '../../agent/plan/plan.ts';
 import { codeOf } from '../../domain/reason.ts';
-import { type Hold, saidHold } from '../../plan/intent.ts';
-import type { Turn } from '../../plan/plan.ts';
+import { type Hold, saidHold } from '../../turn/intent.ts';
 import type { AgentEvent } from '../event/event.ts';
 import { settledMs } from '../event/loudness.ts';
 

@@ -1,5 +1,5 @@
 import { leaderName } from '../../domain/cluster.ts';
-import type { View } from '../../view/view.ts';
+import type { View } from '../../turn/view.ts';
 
 /**
  * Whether the leader, another member, reports what every member reads in Consul: a cause is reported once, not by each

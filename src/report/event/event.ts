@@ -8,8 +8,8 @@ import type { Progress } from '../../domain/progress.ts';
 import type { FormerSite } from '../../domain/remote-slots.ts';
 import type { FeedbackMode, Role, ServerTrouble } from '../../domain/server.ts';
 import type { Gap, Slot, Undone, Verdict } from '../../domain/slot.ts';
-import type { LeadershipState } from '../../plan/lead/states.ts';
-import type { LeadMemory } from '../../view/lead-state.ts';
+import type { LeadershipState } from '../../manage/plan/states.ts';
+import type { LeadMemory } from '../../turn/lead-state.ts';
 
 /** The actions that change what the server is, or whether it runs. */
 export type ManagedAction = Extract<

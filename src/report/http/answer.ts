@@ -1,4 +1,4 @@
-import type { Turn } from '../../plan/plan.ts';
+import type { Turn } from '../../agent/plan/plan.ts';
 
 /** What is known when a request is answered. Times: now, monotonic and since 1970. */
 export interface AnswerContext {

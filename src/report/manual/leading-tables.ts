@@ -1,8 +1,8 @@
+import { leadershipTable } from '../../manage/plan/lead.ts';
+import { serverStep } from '../../manage/plan/server-table.ts';
+import { type LeadershipState, leadershipStates, type ServerState, serverStates } from '../../manage/plan/states.ts';
+import { transitions, usualTransitions } from '../../manage/plan/transitions.ts';
 import { markdownTable } from './markdown-table.ts';
-import { leadershipTable } from '../../plan/lead/lead.ts';
-import { serverStep } from '../../plan/lead/server-table.ts';
-import { type LeadershipState, leadershipStates, type ServerState, serverStates } from '../../plan/lead/states.ts';
-import { transitions, usualTransitions } from '../../plan/lead/transitions.ts';
 
 /** What `ha: manage` goes by, as data: who leads, what follows from it, and what is done to the server. */
 export interface LeadingTables {
@@ -60,7 +60,7 @@ export function leadingDocument({ leadership, transitions: changes, server }: Le
   return [
     '# Leader election and server states',
     '',
-    "Generated from the agent's state tables by `slotkeeper explain --markdown > src/plan/LEADING.md`.",
+    "Generated from the agent's state tables by `slotkeeper explain --markdown > src/manage/LEADING.md`.",
     '',
     '## Leadership',
     '',

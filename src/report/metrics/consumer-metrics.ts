@@ -1,6 +1,6 @@
-import { safeWalBytes, secondsToInvalidation, type ConsumerReport } from '../../domain/consumer.ts';
+import { type ConsumerReport, safeWalBytes, secondsToInvalidation } from '../../domain/consumer.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { ownConsumers } from '../../plan/slots/consumer-reports.ts';
+import { ownConsumers } from '../../slots/plan/consumer-reports.ts';
 import type { Metric } from './metric.ts';
 
 /** The consumers of logical slots. Only the primary's agent has samples. */

@@ -1,5 +1,5 @@
-import { gateReport } from '../../plan/slots/standby-gate.ts';
-import { single, type Metric } from './metric.ts';
+import { gateReport } from '../../slots/plan/standby-gate.ts';
+import { type Metric, single } from './metric.ts';
 
 /** The gate, on the primary; no samples where none is kept. */
 export const gateMetrics: readonly Metric[] = [

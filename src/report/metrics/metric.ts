@@ -1,6 +1,6 @@
+import type { Plan } from '../../agent/plan/plan.ts';
 import type { CertificateValidity } from '../../credentials/credential.ts';
-import type { Plan } from '../../plan/plan.ts';
-import type { View } from '../../view/view.ts';
+import type { View } from '../../turn/view.ts';
 import type { AnswerContext } from '../http/answer.ts';
 
 /** What the values on the page are made from. */

@@ -1,7 +1,7 @@
+import { assessmentOfView, outlookOfView } from '../../agent/plan/outlook.ts';
 import { healthCodes } from '../../cluster/assessment.ts';
 import type { SlotOutcome } from '../../cluster/outlook.ts';
-import { assessmentOfView, outlookOfView } from '../../plan/outlook.ts';
-import { single, type Metric } from './metric.ts';
+import { type Metric, single } from './metric.ts';
 
 const outcomes: readonly SlotOutcome[] = ['goes_on', 'repeats', 'gap', 'lost'];
 

@@ -1,9 +1,9 @@
 import { leaderName } from '../../domain/cluster.ts';
-import { isFailsafeActive } from '../../view/lead/failsafe.ts';
-import { freshLook, isPaused } from '../../view/select.ts';
-import { ageMs } from '../rest/member-status.ts';
+import { isFailsafeActive } from '../../manage/view/failsafe.ts';
+import { freshLook, isPaused } from '../../turn/select.ts';
 import { isInQuorum, isPrimary, isStandbyLeader, isSynchronous, replicationState } from '../rest/health-answers.ts';
-import { single, type Metric } from './metric.ts';
+import { ageMs } from '../rest/member-status.ts';
+import { type Metric, single } from './metric.ts';
 
 /** Patroni's numbers for the states of a server (`PostgresqlState`); -1 = none of them. */
 const stateNumbers: Readonly<Record<string, number>> = {

@@ -2,16 +2,16 @@ import { currentStatus } from '../../cluster/members.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { saidVerdict } from '../../domain/check.ts';
 import type { Gap, SlotVerdict, VerdictKind } from '../../domain/slot.ts';
-import { ongoingFailures } from '../../plan/may-start.ts';
-import { freshLook } from '../../view/select.ts';
-import type { Contact, View, ConsulView } from '../../view/view.ts';
-import { ageMs } from '../rest/member-status.ts';
+import { ongoingFailures } from '../../slots/plan/may-start.ts';
+import { freshLook } from '../../turn/select.ts';
+import type { ConsulView, Contact, View } from '../../turn/view.ts';
 import { runbookAt } from '../manual/runbook.ts';
+import { ageMs } from '../rest/member-status.ts';
 import { drillAgeMs } from '../summaries/drills.ts';
 import { consumerMetrics } from './consumer-metrics.ts';
 import { gateMetrics } from './gate-metrics.ts';
+import { type Metric, type MetricSource, type Sample, single } from './metric.ts';
 import { outlookMetrics } from './outlook-metrics.ts';
-import { single, type Metric, type MetricSource, type Sample } from './metric.ts';
 
 const verdictKinds: readonly VerdictKind[] = ['ready', 'not_ready', 'ahead', 'orphan', 'unprotected', 'lost'];
 

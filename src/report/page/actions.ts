@@ -1,8 +1,8 @@
+import { type RestartAdvice, restartAdviceNow } from '../../agent/plan/restart-advice.ts';
 import { listed } from '../../base/listed.ts';
 import { configIn, documentOf, isPausedIn } from '../../cluster/config.ts';
 import { isHarmless, outlookOf, type StandbyOutlook } from '../../cluster/outlook.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { restartAdviceNow, type RestartAdvice } from '../../plan/restart-advice.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { html, type Html, type Part } from './html.ts';
 import { currentKeys, type Seen } from './seen.ts';

@@ -1,16 +1,16 @@
+import { type RestartAdvice, restartAdviceNow, sayRestart } from '../../agent/plan/restart-advice.ts';
 import { sizeText } from '../../base/size.ts';
 import { configIn } from '../../cluster/config.ts';
 import { type ShownRole, shownRoleIn } from '../../cluster/members.ts';
-import { isRebuilding } from '../../cluster/progress.ts';
+import { isRebuilding } from '../../cluster/rebuilding-members.ts';
 import { hidesStream, silentStandbysIn } from '../../cluster/silent-standbys.ts';
 import { awayBecause } from '../../cluster/slot-table.ts';
-import { leaderName, type ClusterKeys, type Key, type Member } from '../../domain/cluster.ts';
+import { type ClusterKeys, type Key, leaderName, type Member } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
-import { restartAdviceNow, sayRestart, type RestartAdvice } from '../../plan/restart-advice.ts';
 import { rateSince, rateText } from './charts.ts';
 import { time } from './figures.ts';
-import { html, idOf, type Html } from './html.ts';
-import { sampleOf, type Gone, type Sample, type Seen, type Shown } from './seen.ts';
+import { html, type Html, idOf } from './html.ts';
+import { type Gone, type Sample, sampleOf, type Seen, type Shown } from './seen.ts';
 
 /** Who streams from whom: the leader first, below each member those that stream from it. */
 export interface Branch {

@@ -1,15 +1,15 @@
+import { writingWithoutConsul } from '../../agent/plan/writing.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import type { Writing } from '../../cluster/outlook.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { Role } from '../../domain/server.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
-import { writingWithoutConsul } from '../../plan/writing.ts';
-import { freshLook } from '../../view/select.ts';
-import type { Contact, Self, View } from '../../view/view.ts';
-import type { AnswerContext } from '../http/answer.ts';
+import { freshLook } from '../../turn/select.ts';
+import type { Contact, Self, View } from '../../turn/view.ts';
 import type { Loudness } from '../event/loudness.ts';
+import type { AnswerContext } from '../http/answer.ts';
 
 /** What the agent knows, as it is passed to the thread that makes the page. */
 export interface Seen {

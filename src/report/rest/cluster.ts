@@ -3,13 +3,13 @@ import { missingMembersIn } from '../../cluster/roster.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
-import { leaderName, type ClusterKeys, type Member } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName, type Member } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
-import { configOf, isPaused } from '../../view/select.ts';
-import { missingToJson } from '../summaries/missing-json.ts';
-import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
-import { contactStatus } from './member-status.ts';
 import { parseUrl } from '../../domain/url.ts';
+import { configOf, isPaused } from '../../turn/select.ts';
+import { type Answer, type AnswerContext, json, refusal } from '../http/answer.ts';
+import { missingToJson } from '../summaries/missing-json.ts';
+import { contactStatus } from './member-status.ts';
 
 /** `/cluster`: all members by their keys, under Patroni's names, as old as `slotkeeper.consul` says. */
 export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer {

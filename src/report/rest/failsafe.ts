@@ -1,9 +1,9 @@
 import { readWith } from '../../consul/codec/reading.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { decodeFailsafeCall } from '../../peer/failsafe-call.ts';
-import { configOf, freshLook } from '../../view/select.ts';
-import { json, refusal, type Answer, type AnswerContext } from '../http/answer.ts';
-import { sentence, type CommandTools } from './command.ts';
+import { configOf, freshLook } from '../../turn/select.ts';
+import { type Answer, type AnswerContext, json, refusal } from '../http/answer.ts';
+import { type CommandTools, sentence } from './command.ts';
 import { outcomeOf } from './restart.ts';
 
 /** The leader that asks does not wait longer. */

@@ -6,15 +6,15 @@ import { leaderName } from '../../domain/cluster.ts';
 import { lagBehind } from '../../domain/lag.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { replicationStateOf } from '../../domain/server.ts';
-import { answeringServer, confirmedFault, isLockedOut } from '../../view/health.ts';
-import { leadDeadlineMs } from '../../view/lead/lease.ts';
-import { ownDataReplaced } from '../../view/lead/own-data.ts';
-import { receivesNoWalBecause } from '../../view/lead/receives-no-wal.ts';
-import { standbyClusterOf } from '../../view/lead/standby-cluster.ts';
-import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../../view/select.ts';
-import { closedBecause } from '../../view/slots/positions.ts';
-import { agreedTerm, leadingTerm, leaseDeadlineMs } from '../../view/tenure.ts';
-import type { LocalView, Self, View } from '../../view/view.ts';
+import { ownDataReplaced } from '../../manage/view/own-data.ts';
+import { receivesNoWalBecause } from '../../manage/view/receives-no-wal.ts';
+import { leadDeadlineMs } from '../../manage/view/write-guard.ts';
+import { closedBecause } from '../../slots/view/positions.ts';
+import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
+import { answeringServer, confirmedFault, isLockedOut } from '../../turn/health.ts';
+import { configOf, freshLook, holdsLeader, isPaused, timesOf } from '../../turn/select.ts';
+import { agreedTerm, leadingTerm, leaseDeadlineMs } from '../../turn/tenure.ts';
+import type { LocalView, Self, View } from '../../turn/view.ts';
 import type { AnswerContext } from '../http/answer.ts';
 
 /** The result of a health check: `yes`, or the reason for a person who sees it fail. */

@@ -1,18 +1,18 @@
-import { withFixAsText } from '../../domain/hints/hint.ts';
-import { saidHold } from '../../plan/intent.ts';
-import { priorityForPatroni } from '../../plan/lead/patroni-priority.ts';
-import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
-import { progressToJson } from '../../consul/codec/progress.ts';
-import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
-import { leaderName } from '../../domain/cluster.ts';
-import type { ServerLook } from '../../domain/server.ts';
-import { checkStateOf } from '../../domain/check.ts';
-import { isFailsafeActive } from '../../view/lead/failsafe.ts';
-import { freshLook, isPaused } from '../../view/select.ts';
-import type { Contact, LocalView, SessionState } from '../../view/view.ts';
-import { plain } from '../words/plain.ts';
 import { redact } from '../../base/redact.ts';
+import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
+import { progressToJson } from '../../consul/codec/progress-fields.ts';
+import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
+import { checkStateOf } from '../../domain/check.ts';
+import { leaderName } from '../../domain/cluster.ts';
+import { withFixAsText } from '../../domain/hints/hint.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { priorityForPatroni } from '../../manage/plan/patroni-priority.ts';
+import { isFailsafeActive } from '../../manage/view/failsafe.ts';
+import { saidHold } from '../../turn/intent.ts';
+import { freshLook, isPaused } from '../../turn/select.ts';
+import type { Contact, LocalView, SessionState } from '../../turn/view.ts';
 import type { AnswerContext } from '../http/answer.ts';
+import { plain } from '../words/plain.ts';
 import { isInQuorum, isSynchronous, replicationState } from './health-answers.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { assessmentOfView } from '../../plan/outlook.ts';
+import { assessmentOfView } from '../../agent/plan/outlook.ts';
+import { type Answer, type AnswerContext, json } from '../http/answer.ts';
 import { outlookToJson } from '../summaries/outlook-json.ts';
-import { json, type Answer, type AnswerContext } from '../http/answer.ts';
 import { contactStatus } from './member-status.ts';
 
 /** `/failover-outlook`: what happens if the primary dies now, in a sentence and in detail; the same on every member. */

@@ -1,11 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { assessmentFrom } from '../../agent/plan/outlook.ts';
 import { describeError } from '../../base/errors.ts';
-import { assessmentFrom } from '../../plan/outlook.ts';
-import { documentOf, sectionsOf, titleOf, waitingDocument, type Section } from '../page/page.ts';
+import { documentOf, type Section, sectionsOf, titleOf, waitingDocument } from '../page/page.ts';
 import { runbookPage } from '../page/runbook-page.ts';
 import type { Line, Sample, Seen } from '../page/seen.ts';
-import { readPageFiles, type PageFile } from './page-files.ts';
-import { pathOf, type ForPage } from './page-request.ts';
+import { type PageFile, readPageFiles } from './page-files.ts';
+import { type ForPage, pathOf } from './page-request.ts';
 
 /** The page may load only what this agent serves, and may contain no scripts or styles itself. */
 const policy = [

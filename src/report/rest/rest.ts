@@ -1,19 +1,19 @@
 import type { TlsOptions } from 'node:tls';
+import type { Turn } from '../../agent/plan/plan.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { CommandTools } from './command.ts';
-import type { Turn } from '../../plan/plan.ts';
-import type { AgentEvent } from '../event/event.ts';
-import { type Line, currentKeys, sampleOf, seenOf } from '../page/seen.ts';
 import { redact } from '../../base/redact.ts';
+import type { AgentEvent } from '../event/event.ts';
 import type { AnswerContext } from '../http/answer.ts';
-import { isOpenToAll } from './access.ts';
-import { followMoments } from './following.ts';
-import { FrontError, keepFront, startFrontThread, type Asking, type StartFront } from './front-port.ts';
-import { handle, type RequestPolicy } from './handler.ts';
 import type { Body } from '../http/body.ts';
-import { withFewRefusals } from './refusals.ts';
-import { routes, type RouteOptions } from './routes.ts';
+import { currentKeys, type Line, sampleOf, seenOf } from '../page/seen.ts';
 import { wordsOf } from '../words/wording.ts';
+import { isOpenToAll } from './access.ts';
+import type { CommandTools } from './command.ts';
+import { followMoments } from './following.ts';
+import { type Asking, FrontError, keepFront, type StartFront, startFrontThread } from './front-port.ts';
+import { handle, type RequestPolicy } from './handler.ts';
+import { withFewRefusals } from './refusals.ts';
+import { type RouteOptions, routes } from './routes.ts';
 
 export interface RestOptions extends Omit<RouteOptions, 'commands'>, RequestPolicy {
   readonly listen: { readonly host: string; readonly port: number };

@@ -1,11 +1,11 @@
 import { withReason } from '../../cluster/handover-refusal.ts';
-import { sentenceOf } from '../../domain/reason.ts';
 import type { RestartRequest } from '../../domain/lead.ts';
+import { sentenceOf } from '../../domain/reason.ts';
 import type { RequestOutcome } from '../../domain/request.ts';
 import { versionNumberOf } from '../../domain/version.ts';
-import { isPaused, timesOf } from '../../view/select.ts';
+import { isPaused, timesOf } from '../../turn/select.ts';
 import type { Answer, AnswerContext } from '../http/answer.ts';
-import { readCommand, sentence, type CommandTools } from './command.ts';
+import { type CommandTools, readCommand, sentence } from './command.ts';
 import { readSchedule } from './schedule.ts';
 
 /** The loop answers a request within milliseconds. If it hangs, the client waits no longer than this. */

@@ -1,7 +1,7 @@
+import { cloneSource, leaderSource } from '../../manage/plan/source.ts';
 import type { Answer } from '../http/answer.ts';
-import { isTrue, readCommand, sentence, type CommandTools } from './command.ts';
+import { type CommandTools, isTrue, readCommand, sentence } from './command.ts';
 import { outcomeOf } from './restart.ts';
-import { cloneSource, leaderSource } from '../../plan/lead/source.ts';
 
 /** The loop answers a request within milliseconds. If it hangs, the client waits no longer than this. */
 const takenDownMs = 5_000;

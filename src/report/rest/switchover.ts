@@ -1,5 +1,5 @@
-import { titled } from '../../base/titled.ts';
 import { describeError } from '../../base/errors.ts';
+import { titled } from '../../base/titled.ts';
 import {
   type HandoverKind,
   heldBackBecause,
@@ -9,11 +9,11 @@ import {
 } from '../../cluster/handover-refusal.ts';
 import { encodeFailover } from '../../consul/codec/lead.ts';
 import type { TxnOperation } from '../../consul/port.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { configOf, isPaused, timesOf } from '../../view/select.ts';
-import { refusal, type Answer, type AnswerContext } from '../http/answer.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { configOf, isPaused, timesOf } from '../../turn/select.ts';
+import { type Answer, type AnswerContext, refusal } from '../http/answer.ts';
 import { nothingRead } from './cluster.ts';
-import { isTrue, readCommand, sentence, writeTimeoutMs, type CommandTools } from './command.ts';
+import { type CommandTools, isTrue, readCommand, sentence, writeTimeoutMs } from './command.ts';
 import { readSchedule, type Schedule } from './schedule.ts';
 
 /**

@@ -1,7 +1,7 @@
-import { leaderName } from '../../domain/cluster.ts';
+import type { Turn } from '../../agent/plan/plan.ts';
 import { printable } from '../../base/printable.ts';
-import type { Turn } from '../../plan/plan.ts';
-import { freshLook } from '../../view/select.ts';
+import { leaderName } from '../../domain/cluster.ts';
+import { freshLook } from '../../turn/select.ts';
 
 /** What the service manager learns about the agent; `status` is one line for people. */
 export interface ServiceManagerState {

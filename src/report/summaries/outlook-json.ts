@@ -1,8 +1,8 @@
+import { sayOutlook } from '../../agent/plan/outlook-words.ts';
+import { redact } from '../../base/redact.ts';
 import type { Outlook, SlotOutlook } from '../../cluster/outlook.ts';
 import { textOf } from '../../domain/hints/hint.ts';
-import { codeOf, sentenceOf, type Reason } from '../../domain/reason.ts';
-import { sayOutlook } from '../../plan/outlook-words.ts';
-import { redact } from '../../base/redact.ts';
+import { codeOf, type Reason, sentenceOf } from '../../domain/reason.ts';
 
 /** The outlook for `GET /failover-outlook` and `slotkeeper status --json`. */
 export function outlookToJson(outlook: Outlook): Readonly<Record<string, unknown>> {

@@ -1,4 +1,4 @@
-import { transitions } from '../../plan/lead/transitions.ts';
+import { transitions } from '../../manage/plan/transitions.ts';
 import type { LeadershipChange, ServerWork } from '../event/event.ts';
 import { duration, listed } from './said.ts';
 import { debug, info, warn, type Words } from './words.ts';

@@ -3,18 +3,18 @@ import type { Leaving, ServerLeft } from '../../domain/lead.ts';
 import type { ServerTrouble } from '../../domain/server.ts';
 import type { AgentEvent, EventKind, EventOf } from '../event/event.ts';
 import { settledMs } from '../event/loudness.ts';
-import { plainObject } from './plain.ts';
-import { progressText } from './progress.ts';
 import { attemptOf } from './attempts.ts';
 import { beginningWords, endingWords, leadershipWords } from './leading.ts';
+import { progressText } from './operations.ts';
+import { plainObject } from './plain.ts';
 import { duration } from './said.ts';
 import {
   copiedWords,
   copyBeginsWords,
+  formerSiteText,
   gateWords,
   lossText,
   promotedWords,
-  formerSiteText,
   undoneText,
   verdictWords,
 } from './slots.ts';

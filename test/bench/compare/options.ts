@@ -1,8 +1,8 @@
 import yargs from 'yargs';
 import { mostSlots } from '../../../src/domain/slot-limit.ts';
-import { nativeSince } from '../../../src/view/slots/method.ts';
+import { nativeSince } from '../../../src/slots/view/method.ts';
 import { integer } from '../../support/network/integer-option.ts';
-import { contenderNames, type ContenderName } from './contenders.ts';
+import { type ContenderName, contenderNames } from './contenders.ts';
 import { rowNames } from './rows.ts';
 
 export interface Comparison {

@@ -1,10 +1,10 @@
 import process from 'node:process';
 import { describe, expect, test } from 'vitest';
+import { nativeSince } from '../../../src/slots/view/method.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { run } from '../../sandbox/run.ts';
-import { nativeSince } from '../../../src/view/slots/method.ts';
-import { memberSlots, oneStandby, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { untilAllRun, untilLeads, untilLogged, untilNoProblem, untilProblem } from '../../support/cluster-state.ts';
+import { memberSlots, oneStandby, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { postgresMajorsBefore } from '../../support/majors.ts';
 

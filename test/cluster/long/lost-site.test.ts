@@ -1,13 +1,13 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import { currentStatus } from '../../../src/cluster/members.ts';
 import { leaderName } from '../../../src/domain/cluster.ts';
-import { templatesSince } from '../../../src/view/slots/method.ts';
+import { templatesSince } from '../../../src/slots/view/method.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { Writer } from '../../demo/writer.ts';
 import { timeoutMs, untilReady, untilSlots } from '../../support/cluster-state.ts';
 import { type ClusterUnderTest, oneStandby, slotkeeper, useCluster } from '../../support/cluster.ts';
-import { eventually } from '../../support/eventually.ts';
 import { countEvent } from '../../support/event-cost.ts';
+import { eventually } from '../../support/eventually.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { primaryByRest, untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
 import { Proxy } from '../../support/proxy.ts';

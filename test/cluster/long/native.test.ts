@@ -1,22 +1,22 @@
 import { beforeAll, describe, expect, test } from 'vitest';
+import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
+import { nativeSince } from '../../../src/slots/view/method.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { Writer } from '../../demo/writer.ts';
-import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
-import { nativeSince } from '../../../src/view/slots/method.ts';
-import { cascade, memberSlots, useCluster } from '../../support/cluster.ts';
 import {
   followPromoted,
-  timeoutMs,
   startedAt,
+  timeoutMs,
   untilLeads,
   untilProblem,
   untilReady,
   untilSynchronous,
   untilVerdict,
 } from '../../support/cluster-state.ts';
+import { cascade, memberSlots, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
-import { whileRepeating } from '../../support/while-repeating.ts';
 import { postgresMajorsSince } from '../../support/majors.ts';
+import { whileRepeating } from '../../support/while-repeating.ts';
 
 const rowsPerSecond = 50;
 

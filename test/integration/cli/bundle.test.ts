@@ -39,7 +39,7 @@ test('the cache of another bundle of the same length is not used', async () => {
 
 test('--debug shows positions in the source', async () => {
   await expect(node('dist/bin.js', 'show-config', '-c', join(folder, 'absent.yml'), '--debug')).rejects.toMatchObject({
-    stderr: expect.stringMatching(/\(src\/cli\/cluster\.ts:\d+:\d+\)/) as string,
+    stderr: expect.stringMatching(/\(src\/commands\/cluster\.ts:\d+:\d+\)/) as string,
   });
 });
 

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Finding } from '../../../src/cli/doctor/checkup.ts';
-import { doctor } from '../../../src/cli/doctor/doctor.ts';
-import { exitCodes } from '../../../src/cli/exit-code.ts';
-import { agentConfig } from '../../../src/cli/agent.ts';
-import { runAgent } from '../../../src/run.ts';
-import { startCluster, type SandboxCluster } from '../../sandbox/cluster.ts';
+import { agentConfig } from '../../../src/commands/agent.ts';
+import type { Finding } from '../../../src/commands/doctor/checkup.ts';
+import { doctor } from '../../../src/commands/doctor/doctor.ts';
+import { exitCodes } from '../../../src/commands/exit-code.ts';
+import { runAgent } from '../../../src/daemon/run.ts';
+import { type SandboxCluster, startCluster } from '../../sandbox/cluster.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { frontHere } from '../../support/rest.ts';

@@ -1,12 +1,12 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { editConfig, type EditOptions } from '../../../src/cli/config/edit-config.ts';
-import { exitCodes } from '../../../src/cli/exit-code.ts';
-import { list } from '../../../src/cli/status/list.ts';
-import { showConfig } from '../../../src/cli/config/show-config.ts';
-import { ConfigurationError, UsageError } from '../../../src/cli/failure.ts';
-import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
+import { editConfig, type EditOptions } from '../../../src/commands/config/edit-config.ts';
+import { showConfig } from '../../../src/commands/config/show-config.ts';
+import { exitCodes } from '../../../src/commands/exit-code.ts';
+import { ConfigurationError, UsageError } from '../../../src/commands/failure.ts';
+import { list } from '../../../src/commands/status/list.ts';
+import type { Terminal } from '../../../src/commands/terminal/terminal.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import { clientOf } from '../../sandbox/consul-client.ts';
 import { Sandbox } from '../../sandbox/processes.ts';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { exitCodes } from '../../../src/cli/exit-code.ts';
-import { UsageError } from '../../../src/cli/failure.ts';
-import { flush } from '../../../src/cli/maintenance/flush.ts';
-import { remove } from '../../../src/cli/maintenance/remove.ts';
+import { exitCodes } from '../../../src/commands/exit-code.ts';
+import { UsageError } from '../../../src/commands/failure.ts';
+import { flush } from '../../../src/commands/maintenance/flush.ts';
+import { remove } from '../../../src/commands/maintenance/remove.ts';
 import { managedRest } from '../../support/managed-rest.ts';
 import { someConsul, type SomeConsul } from './some-consul.ts';
 

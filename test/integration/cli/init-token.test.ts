@@ -3,13 +3,13 @@ import { appendFile, readFile, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { agentConfig } from '../../../src/cli/agent.ts';
-import { runCommandLine } from '../../../src/cli/command-line.ts';
+import { agentConfig } from '../../../src/commands/agent.ts';
+import { runCommandLine } from '../../../src/commands/command-line.ts';
 import { agentPolicy } from '../../../src/consul/policy.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
-import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul, findPostgres } from '../../sandbox/locate.ts';
-import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
+import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 
 const never = new AbortController().signal;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { UsageError } from '../../../src/cli/failure.ts';
-import { withNamedMembers } from '../../../src/cli/members/named-members.ts';
+import { UsageError } from '../../../src/commands/failure.ts';
+import { withNamedMembers } from '../../../src/commands/members/named-members.ts';
 import { someConsul, type SomeConsul } from './some-consul.ts';
 
 /** `slotkeeper restart WORDS` on a host whose file names the cluster `shop`, of `node1` and `node2`. */

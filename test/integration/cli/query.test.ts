@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { dsn } from '../../../src/cli/clients/dsn.ts';
-import { exitCodes } from '../../../src/cli/exit-code.ts';
-import { UsageError } from '../../../src/cli/failure.ts';
-import { query, type QueryOptions } from '../../../src/cli/clients/query.ts';
+import { dsn } from '../../../src/commands/clients/dsn.ts';
+import { query, type QueryOptions } from '../../../src/commands/clients/query.ts';
+import { exitCodes } from '../../../src/commands/exit-code.ts';
+import { UsageError } from '../../../src/commands/failure.ts';
 import { postgresForTest } from '../../support/servers.ts';
 import { someConsul, type SomeConsul } from './some-consul.ts';
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { withCluster } from '../../../src/cli/cluster.ts';
-import { editConfig, type EditOptions } from '../../../src/cli/config/edit-config.ts';
+import { withCluster } from '../../../src/commands/cluster.ts';
+import { editConfig, type EditOptions } from '../../../src/commands/config/edit-config.ts';
 import { encodeStatus } from '../../../src/consul/codec/status.ts';
 import { removalsIn } from '../../../src/domain/cluster.ts';
 import type { AnswerContext } from '../../../src/report/http/answer.ts';

@@ -1,4 +1,4 @@
-import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
+import type { Terminal } from '../../../src/commands/terminal/terminal.ts';
 import type { AccessOptions } from '../../../src/config/cluster-access.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import { encodeMember } from '../../../src/consul/codec/member.ts';

@@ -2,14 +2,14 @@ import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
-import { memberKey, scopeKeys } from '../../../src/consul/keys.ts';
+import { consulFindings } from '../../../src/commands/doctor/consul-checkup.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
-import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { memberKey, scopeKeys } from '../../../src/consul/keys.ts';
+import { clientConfig, clientOf } from '../../sandbox/consul-client.ts';
+import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
-import { clientConfig, clientOf } from '../../sandbox/consul-client.ts';
 import { never, sessionSpec } from './fixtures.ts';
 
 /** The scope that consul/policy.hcl is written for. */

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
+import { consulFindings } from '../../../src/commands/doctor/consul-checkup.ts';
 import { type ConsulClientConfig, createConsulClient } from '../../../src/consul/client.ts';
 import { startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';

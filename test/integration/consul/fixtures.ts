@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { createServer, type RequestListener, type Server } from 'node:http';
-import { asyncScheduler, filter, take, timeout, type Observable } from 'rxjs';
+import { asyncScheduler, filter, type Observable, take, timeout } from 'rxjs';
 import type { Clock } from '../../../src/base/clock.ts';
 import { scopeKeys, type ScopeKeys } from '../../../src/consul/keys.ts';
 import type { SessionSpec } from '../../../src/consul/port.ts';
-import type { Observation } from '../../../src/view/observation.ts';
+import type { Observation } from '../../../src/turn/observation.ts';
 
 export const realClock: Clock = {
   monotonicMs: () => performance.now(),

@@ -2,17 +2,22 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { serviceReporter, withdrawMonitoring, withdrawRouting, type ServiceConfig } from '../../../src/act/service.ts';
-import { consulFindings } from '../../../src/cli/doctor/consul-checkup.ts';
+import {
+  type ServiceConfig,
+  serviceReporter,
+  withdrawMonitoring,
+  withdrawRouting,
+} from '../../../src/agent/act/service.ts';
+import { watchFailedHosts } from '../../../src/agent/watch/failed-hosts.ts';
+import { consulFindings } from '../../../src/commands/doctor/consul-checkup.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import type { CheckState, ServiceState } from '../../../src/domain/service.ts';
-import { watchFailedHosts } from '../../../src/watch/failed-hosts.ts';
 import { clientConfig, clientOf } from '../../sandbox/consul-client.ts';
-import { startConsul, startConsulClient, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { type ConsulAgent, startConsul, startConsulClient } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { systemClock } from '../../support/system-clock.ts';
 import { passingInstances, serviceChecks } from '../../support/services.ts';
+import { systemClock } from '../../support/system-clock.ts';
 import { never } from './fixtures.ts';
 
 const waiting = { timeout: 20_000, interval: 100 };

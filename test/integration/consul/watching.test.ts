@@ -1,17 +1,17 @@
-import { NEVER, BehaviorSubject, share, Subject, type Observable, type Subscription } from 'rxjs';
-import { type ScopeKeys } from '../../../src/consul/keys.ts';
+import { BehaviorSubject, NEVER, type Observable, share, Subject, type Subscription } from 'rxjs';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { watchPrefix } from '../../../src/agent/watch/prefix.ts';
+import { endSession, keepSession } from '../../../src/agent/watch/session.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { ConsulClient } from '../../../src/consul/client.ts';
+import type { ScopeKeys } from '../../../src/consul/keys.ts';
 import type { SessionSpec } from '../../../src/consul/port.ts';
-import { startConsul, startConsulClient, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import type { Observation } from '../../../src/turn/observation.ts';
+import type { SessionState } from '../../../src/turn/view.ts';
+import { clientOf } from '../../sandbox/consul-client.ts';
+import { type ConsulAgent, startConsul, startConsulClient } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import type { Observation } from '../../../src/view/observation.ts';
-import type { SessionState } from '../../../src/view/view.ts';
-import { watchPrefix } from '../../../src/watch/prefix.ts';
-import { endSession, keepSession } from '../../../src/watch/session.ts';
-import { clientOf } from '../../sandbox/consul-client.ts';
 import { freshScope, never, next, realClock, sessionSpec } from './fixtures.ts';
 
 let sandbox: Sandbox;

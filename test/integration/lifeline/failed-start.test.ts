@@ -3,8 +3,8 @@ import { EventEmitter } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { firstValueFrom, Subscription, VirtualTimeScheduler } from 'rxjs';
 import { expect, test, vi } from 'vitest';
-import { createLifeline, type LifelineSettings } from '../../../src/lifeline/lifeline.ts';
-import { asLine } from '../../../src/lifeline/message.ts';
+import { createLifeline, type LifelineSettings } from '../../../src/manage/lifeline/lifeline.ts';
+import { asLine } from '../../../src/manage/lifeline/message.ts';
 
 vi.mock('node:child_process');
 

@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { keeper } from '../../../src/lifeline/keeper.ts';
-import { machineMs } from '../../../src/lifeline/message.ts';
+import { keeper } from '../../../src/manage/lifeline/keeper.ts';
+import { machineMs } from '../../../src/manage/lifeline/message.ts';
 
 /** For how long the machine has been suspended. */
 const slept = vi.hoisted(() => ({ ms: 0 }));

@@ -2,21 +2,21 @@ import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { ConsulClient } from '../../../src/consul/client.ts';
-import { machineMs } from '../../../src/lifeline/message.ts';
-import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { machineMs } from '../../../src/manage/lifeline/message.ts';
+import { clientOf } from '../../sandbox/consul-client.ts';
+import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox, type SandboxProcess } from '../../sandbox/processes.ts';
 import { childrenOf, isRunning, signalProcess } from '../../sandbox/system.ts';
 import { compiled, type Program } from '../../sim/compiled.ts';
 import { eventually } from '../../support/eventually.ts';
-import { clientOf } from '../../sandbox/consul-client.ts';
 import { postgresUnderTest } from '../postgres/servers.ts';
 import {
   guardIn,
   keysLeft,
-  type Lead,
   killLifeline,
+  type Lead,
   lifelineOf,
   settingsOf,
   startAgent,
@@ -40,7 +40,7 @@ describe.each(await postgresUnderTest())('the lifeline of PostgreSQL $version', 
   let agents: SandboxProcess[] = [];
 
   beforeAll(async () => {
-    program = await compiled(pathOf('../../../src/lifeline/main.ts'));
+    program = await compiled(pathOf('../../../src/manage/lifeline/main.ts'));
     standIn = await compiled(pathOf('stand-in.ts'));
     sandbox = await Sandbox.open();
     consul = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev' });

@@ -4,16 +4,16 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ConsulClient } from '../../../src/consul/client.ts';
 import { memberKey } from '../../../src/consul/keys.ts';
-import { createLifeline } from '../../../src/lifeline/lifeline.ts';
-import type { ConsulAccess } from '../../../src/lifeline/message.ts';
-import { releaseKey } from '../../../src/lifeline/release.ts';
-import { startConsul, type ConsulAgent } from '../../sandbox/consul-server.ts';
+import { createLifeline } from '../../../src/manage/lifeline/lifeline.ts';
+import type { ConsulAccess } from '../../../src/manage/lifeline/message.ts';
+import { releaseKey } from '../../../src/manage/lifeline/release.ts';
+import { clientOf } from '../../sandbox/consul-client.ts';
+import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { compiled } from '../../sim/compiled.ts';
 import { eventually } from '../../support/eventually.ts';
 import { systemClock } from '../../support/system-clock.ts';
-import { clientOf } from '../../sandbox/consul-client.ts';
 import { keysLeft, orderOf, takeLead, takeOver } from './scene.ts';
 
 let sandbox: Sandbox;
@@ -65,7 +65,7 @@ test('never of another term, nor of another session', async () => {
 
 test('by the token that its agent has by then', async () => {
   const lead = await takeLead(client);
-  const program = await compiled(fileURLToPath(new URL('../../../src/lifeline/main.ts', import.meta.url)));
+  const program = await compiled(fileURLToPath(new URL('../../../src/manage/lifeline/main.ts', import.meta.url)));
   const said: string[] = [];
   const lifeline = createLifeline(
     {

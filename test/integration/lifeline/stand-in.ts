@@ -1,7 +1,7 @@
 // A process that stands in for an agent: it has a lifeline, and guards as long as it lives. Run with JSON on the command
 // line, and told on standard error what becomes of its guards.
 
-import { createLifeline, type LifelineSettings } from '../../../src/lifeline/lifeline.ts';
+import { createLifeline, type LifelineSettings } from '../../../src/manage/lifeline/lifeline.ts';
 import { systemClock } from '../../support/system-clock.ts';
 
 export interface StandInOrder {

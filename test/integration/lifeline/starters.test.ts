@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, realpath, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { fence } from '../../../src/lifeline/fence.ts';
+import { fence } from '../../../src/manage/lifeline/fence.ts';
 import { run } from '../../sandbox/run.ts';
 
 const home = await realpath(await mkdtemp(join(tmpdir(), 'slotkeeper-test-')));

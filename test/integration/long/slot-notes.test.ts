@@ -2,14 +2,14 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { restorePointsIn } from '../../../src/commands/backup/postgres/wal-restore-points.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
-import { lastText } from '../../../src/postgres/backup/restore-points.ts';
-import { decodeSlotBackup } from '../../../src/postgres/backup/slot-backup.ts';
-import { restorePointsIn } from '../../../src/postgres/backup/wal-restore-points.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
+import { lastText } from '../../../src/slots/postgres/backup/restore-points.ts';
+import { decodeSlotBackup } from '../../../src/slots/postgres/backup/slot-backup.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { makeOwned } from '../../sandbox/base-backup.ts';
-import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
+import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eachPostgres, localServer, never } from '../postgres/servers.ts';
 

@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { systemClock as clock } from '../../../src/agent/ports.ts';
+import { promoteBeyond } from '../../../src/manage/postgres/promotion/promote-beyond.ts';
+import { requestPromotion } from '../../../src/manage/postgres/promotion/promote-signal.ts';
 import { connect } from '../../../src/postgres/connection/client.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
-import { promoteBeyond } from '../../../src/postgres/promotion/promote-beyond.ts';
-import { requestPromotion } from '../../../src/postgres/promotion/promote-signal.ts';
-import { systemClock as clock } from '../../../src/ports.ts';
 import { isPending, processWith } from '../../../src/process/process-table.ts';
 import { signal } from '../../../src/process/signals.ts';
-import { nativeSince } from '../../../src/view/slots/method.ts';
+import { nativeSince } from '../../../src/slots/view/method.ts';
 import { startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';

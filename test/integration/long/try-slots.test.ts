@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { trySlots } from '../../../src/postgres/backup/try-slots.ts';
+import { trySlots } from '../../../src/commands/backup/postgres/try-slots.ts';
 import { connect } from '../../../src/postgres/connection/client.ts';
-import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
+import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { systemClock } from '../../support/system-clock.ts';

@@ -6,7 +6,7 @@ import { unless } from '../../../src/postgres/connection/expected-error.ts';
 import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { defaultTimeouts, type LocalServerSettings } from '../../../src/postgres/settings.ts';
-import { logicalSlots } from '../../../src/view/select.ts';
+import { logicalSlots } from '../../../src/turn/select.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { runCopy } from '../../../src/postgres/copy/copy.ts';
+import { runCopy } from '../../../src/slots/postgres/copy/copy.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { copyParts } from './copy-parts.ts';
-import { type Writers, consume, startWriters } from './overlapping-writers.ts';
+import { consume, startWriters, type Writers } from './overlapping-writers.ts';
 import { localServer, never, postgresUnderTest, settingsFor } from './servers.ts';
 
 /**

@@ -1,11 +1,11 @@
 import type { CopyRequest } from '../../../src/domain/local.ts';
 import { connect } from '../../../src/postgres/connection/client.ts';
-import type { CopyPlace, CopyWork } from '../../../src/postgres/copy/copy.ts';
-import { prepareCopy } from '../../../src/postgres/copy/copy-preparation.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
-import { copyPlace } from '../../../src/postgres/copy/file-copy.ts';
-import { createLooker } from '../../../src/postgres/look/looker.ts';
 import type { LocalServerSettings } from '../../../src/postgres/settings.ts';
+import { prepareCopy } from '../../../src/slots/postgres/copy/copy-preparation.ts';
+import type { CopyPlace, CopyWork } from '../../../src/slots/postgres/copy/copy.ts';
+import { copyPlace } from '../../../src/slots/postgres/copy/file-copy.ts';
+import { createLooker } from '../../../src/slots/postgres/look/looker.ts';
 
 const never = new AbortController().signal;
 

@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
-import { readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { snapshotFileName } from '../../../src/domain/lsn.ts';
-import { runCopy } from '../../../src/postgres/copy/copy.ts';
+import { startEnvironmentOf } from '../../../src/postgres/control/start-environment.ts';
 import { walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
 import { CopyNotBegunError, type LocalServer } from '../../../src/postgres/port.ts';
-import { startEnvironmentOf } from '../../../src/postgres/control/start-environment.ts';
+import { runCopy } from '../../../src/slots/postgres/copy/copy.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { copyParts } from './copy-parts.ts';

@@ -4,9 +4,9 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LogicalSlot } from '../../../src/domain/slot.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
+import { emptyLedger, ledgerAfterLook } from '../../../src/slots/view/ledger.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { emptyLedger, ledgerAfterLook } from '../../../src/view/slots/ledger.ts';
 import { nothingKnown } from '../../support/nothing-known.ts';
 import { eachPostgres, localServer, logicalSlot, never } from './servers.ts';
 

@@ -1,9 +1,9 @@
 // An agent that dies in the middle of a file copy: does so many steps of one and is killed. Run as a process of its own
 // with JSON on the command line: {settings, request, steps}.
 
-import { copySteps } from '../../../src/postgres/copy/copy.ts';
 import type { CopyRequest } from '../../../src/domain/local.ts';
 import type { LocalServerSettings } from '../../../src/postgres/settings.ts';
+import { copySteps } from '../../../src/slots/postgres/copy/copy.ts';
 import { systemClock } from '../../support/system-clock.ts';
 import { copyParts } from './copy-parts.ts';
 

@@ -1,13 +1,13 @@
 import { mkdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { upkeep } from '../../../src/commands/doctor/postgres/upkeep.ts';
 import { connect as connectTo } from '../../../src/postgres/connection/client.ts';
-import { upkeep } from '../../../src/postgres/sql/upkeep.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
+import { look as lookStatement } from '../../../src/postgres/sql/look.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
-import { look as lookStatement } from '../../../src/postgres/sql/look.ts';
 import { eachPostgres, localServer, logicalSlot, lookUntil, never, superuser } from './servers.ts';
 
 describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) => {

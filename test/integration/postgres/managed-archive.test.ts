@@ -1,11 +1,11 @@
-import { readFile, readdir, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { archiveHoles } from '../../../src/postgres/wal/archive-holes.ts';
-import { archiveCompleter } from '../../../src/postgres/wal/complete-archive.ts';
-import { restoreSlots } from '../../../src/postgres/backup/restore-slots.ts';
-import { workOn } from '../../../src/postgres/conf/work-on.ts';
-import { createManagedServer } from '../../../src/postgres/managed-server.ts';
+import { restoreSlots } from '../../../src/commands/backup/postgres/restore-slots.ts';
+import { workOn } from '../../../src/manage/postgres/conf/work-on.ts';
+import { createManagedServer } from '../../../src/manage/postgres/managed-server.ts';
+import { archiveHoles } from '../../../src/manage/postgres/wal/archive-holes.ts';
+import { archiveCompleter } from '../../../src/manage/postgres/wal/complete-archive.ts';
 import { writeOwned } from '../../sandbox/base-backup.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';

@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { CheckpointFound } from '../../../src/domain/lead.ts';
-import { startServer } from '../../../src/postgres/server/run-server.ts';
 import { oneAtATime } from '../../../src/base/one-at-a-time.ts';
+import type { CheckpointFound } from '../../../src/domain/lead.ts';
+import { startServer } from '../../../src/manage/postgres/server/run-server.ts';
 import { placeOf } from '../../../src/postgres/files/place.ts';
 import { serverUserOf } from '../../../src/postgres/files/server-user.ts';
 import { findPostgres } from '../../sandbox/locate.ts';

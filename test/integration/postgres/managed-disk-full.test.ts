@@ -3,14 +3,14 @@ import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { createManagedServer } from '../../../src/manage/postgres/managed-server.ts';
 import { dataDirectory, runningPostmaster } from '../../../src/postgres/files/data-directory.ts';
-import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { startGuard } from '../../../src/postgres/promotion/suspension.ts';
+import { makeOwned } from '../../sandbox/base-backup.ts';
+import { Sandbox } from '../../sandbox/processes.ts';
+import { runAsServer } from '../../sandbox/server-user.ts';
 import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
-import { Sandbox } from '../../sandbox/processes.ts';
-import { makeOwned } from '../../sandbox/base-backup.ts';
-import { runAsServer } from '../../sandbox/server-user.ts';
 import { allowed, type ManagedMember, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 

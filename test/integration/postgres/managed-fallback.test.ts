@@ -2,12 +2,12 @@ import { appendFile, chown, readFile, rm, stat, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
+import { createManagedServer } from '../../../src/manage/postgres/managed-server.ts';
+import { pinSettings, unpinSettings } from '../../../src/postgres/conf/pinned-settings.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
-import { createLocalServer } from '../../../src/postgres/local-server.ts';
-import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { probeServer } from '../../../src/postgres/monitor/probe.ts';
 import type { ServerError } from '../../../src/postgres/port.ts';
-import { pinSettings, unpinSettings } from '../../../src/postgres/conf/pinned-settings.ts';
+import { createLocalServer } from '../../../src/slots/postgres/local-server.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';

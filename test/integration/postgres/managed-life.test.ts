@@ -3,7 +3,7 @@ import { appendFile, chmod, mkdir, readFile, rmdir, stat, writeFile } from 'node
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createManagedServer } from '../../../src/postgres/managed-server.ts';
+import { createManagedServer } from '../../../src/manage/postgres/managed-server.ts';
 import { placeOf } from '../../../src/postgres/files/place.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
-import { readFile, readdir, readlink, stat } from 'node:fs/promises';
+import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { onOwnData } from '../../../src/agent/ports.ts';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
-import { onOwnData } from '../../../src/ports.ts';
+import { createManagedServer } from '../../../src/manage/postgres/managed-server.ts';
 import type { ManagedServer } from '../../../src/postgres/managed-port.ts';
-import { createManagedServer } from '../../../src/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { runAsServer } from '../../sandbox/server-user.ts';

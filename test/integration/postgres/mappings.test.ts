@@ -1,12 +1,12 @@
-import { readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Lsn, parseLsn } from '../../../src/domain/lsn.ts';
 import { defaultWalSegmentBytes as segmentBytes } from '../../../src/domain/server.ts';
-import { runCopy } from '../../../src/postgres/copy/copy.ts';
 import { dataDirectory, walFileName } from '../../../src/postgres/files/data-directory.ts';
-import { createLocalServer } from '../../../src/postgres/local-server.ts';
-import { rebuildMappings } from '../../../src/postgres/mappings/write-mappings.ts';
+import { runCopy } from '../../../src/slots/postgres/copy/copy.ts';
+import { createLocalServer } from '../../../src/slots/postgres/local-server.ts';
+import { rebuildMappings } from '../../../src/slots/postgres/mappings/write-mappings.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { slotsOn } from '../../support/cluster-state.ts';

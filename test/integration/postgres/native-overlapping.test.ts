@@ -2,12 +2,12 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseLsn } from '../../../src/domain/lsn.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
+import { emptyLedger, ledgerAfterLook } from '../../../src/slots/view/ledger.ts';
+import { nativeSince } from '../../../src/slots/view/method.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { emptyLedger, ledgerAfterLook } from '../../../src/view/slots/ledger.ts';
-import { nothingKnown } from '../../support/nothing-known.ts';
-import { nativeSince } from '../../../src/view/slots/method.ts';
 import { eventually } from '../../support/eventually.ts';
+import { nothingKnown } from '../../support/nothing-known.ts';
 import { eachPostgresSince, localServer, logicalSlot, lookUntil, never } from './servers.ts';
 
 /**

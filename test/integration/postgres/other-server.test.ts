@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { refuseOtherServer } from '../../../src/postgres/conf/own-server.ts';
+import { refuseOtherServer } from '../../../src/manage/postgres/conf/own-server.ts';
 import { defaultTimeouts } from '../../../src/postgres/settings.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';

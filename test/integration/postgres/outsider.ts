@@ -1,18 +1,18 @@
 // Tries what an agent does to a server, from wherever this process was started, and prints each result.
 
 import { describeError } from '../../../src/base/errors.ts';
-import { barrierFindings } from '../../../src/cli/doctor/barrier-checkup.ts';
-import { fence } from '../../../src/lifeline/fence.ts';
-import { readMachineState } from '../../../src/lifeline/machine-state.ts';
-import { refuseOtherServer, refuseWithoutPrograms } from '../../../src/postgres/conf/own-server.ts';
+import { barrierFindings } from '../../../src/commands/doctor/barrier-checkup.ts';
+import { fence } from '../../../src/manage/lifeline/fence.ts';
+import { readMachineState } from '../../../src/manage/lifeline/machine-state.ts';
+import { refuseOtherServer, refuseWithoutPrograms } from '../../../src/manage/postgres/conf/own-server.ts';
+import { requestPromotion } from '../../../src/manage/postgres/promotion/promote-signal.ts';
+import { stopFast } from '../../../src/manage/postgres/server/stop-server.ts';
 import { whyUnrestartable } from '../../../src/postgres/control/unrestartable.ts';
 import { dataDirectory, postmasterPid, reloadPostmaster } from '../../../src/postgres/files/data-directory.ts';
 import { findServer } from '../../../src/postgres/files/server-processes.ts';
-import { probeServer } from '../../../src/postgres/monitor/probe.ts';
 import type { ManagedServerSettings } from '../../../src/postgres/managed-settings.ts';
-import { requestPromotion } from '../../../src/postgres/promotion/promote-signal.ts';
+import { probeServer } from '../../../src/postgres/monitor/probe.ts';
 import { startGuard } from '../../../src/postgres/promotion/suspension.ts';
-import { stopFast } from '../../../src/postgres/server/stop-server.ts';
 import { systemClock } from '../../support/system-clock.ts';
 
 const settings = JSON.parse(process.argv[2] ?? '') as ManagedServerSettings;

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allowStart, forbidStart } from '../../../src/postgres/conf/start-permission.ts';
+import { allowStart, forbidStart } from '../../../src/manage/postgres/conf/start-permission.ts';
+import { workOn } from '../../../src/manage/postgres/conf/work-on.ts';
+import { withPrivateServer } from '../../../src/manage/postgres/server/private-server.ts';
 import type { ManagedContext } from '../../../src/postgres/control/managed-context.ts';
-import { withPrivateServer } from '../../../src/postgres/server/private-server.ts';
-import { workOn } from '../../../src/postgres/conf/work-on.ts';
-import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
+import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { managedMember } from './managed-members.ts';
 import { eachPostgres, never, superuser } from './servers.ts';

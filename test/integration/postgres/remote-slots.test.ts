@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { stateToFollow } from '../../../src/cli/sites/other-site.ts';
-import type { RemoteSlots, RemoteStandbyEnd } from '../../../src/domain/remote-slots.ts';
+import { stateToFollow } from '../../../src/commands/sites/other-site.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
-import { createManagedServer } from '../../../src/postgres/managed-server.ts';
+import type { RemoteSlots, RemoteStandbyEnd } from '../../../src/domain/remote-slots.ts';
+import { createManagedServer } from '../../../src/manage/postgres/managed-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { Proxy } from '../../support/proxy.ts';

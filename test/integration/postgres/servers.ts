@@ -1,12 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LogicalSlot, Slot } from '../../../src/domain/slot.ts';
-import { createLocalServer } from '../../../src/postgres/local-server.ts';
-import type { LocalServer } from '../../../src/postgres/port.ts';
 import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
-import { type Credentials, type LocalServerSettings, defaultTimeouts } from '../../../src/postgres/settings.ts';
+import type { LocalServer } from '../../../src/postgres/port.ts';
+import { type Credentials, defaultTimeouts, type LocalServerSettings } from '../../../src/postgres/settings.ts';
+import { createLocalServer } from '../../../src/slots/postgres/local-server.ts';
+import type { PostgresBinaries } from '../../sandbox/binaries.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
-import type { PostgresBinaries } from '../../sandbox/binaries.ts';
 import { clusterMajors, postgresMajors, postgresMajorsSince } from '../../support/majors.ts';
 import { systemClock } from '../../support/system-clock.ts';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { readMachineState } from '../../../src/lifeline/machine-state.ts';
+import { readMachineState } from '../../../src/manage/lifeline/machine-state.ts';
 import { commandLineOf } from '../../../src/process/process-table.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 

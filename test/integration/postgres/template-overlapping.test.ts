@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LocalServer } from '../../../src/postgres/port.ts';
+import { templatesSince } from '../../../src/slots/view/method.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { templatesSince } from '../../../src/view/slots/method.ts';
-import { type Writers, consume, startWriters } from './overlapping-writers.ts';
+import { consume, startWriters, type Writers } from './overlapping-writers.ts';
 import { eachPostgresSince, localServer, logicalSlot, lookUntil, never, whileLogging } from './servers.ts';
 
 const template = { name: 'template', database: 'postgres', plugin: 'pgoutput' };

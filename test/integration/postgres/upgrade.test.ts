@@ -2,18 +2,18 @@ import { existsSync } from 'node:fs';
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { parseLsn } from '../../../src/domain/lsn.ts';
-import type { ManagedContext } from '../../../src/postgres/control/managed-context.ts';
-import { workOn } from '../../../src/postgres/conf/work-on.ts';
-import { makeNewCluster } from '../../../src/postgres/upgrade/new-cluster.ts';
+import { makeNewCluster } from '../../../src/commands/upgrade/postgres/new-cluster.ts';
 import {
   claim,
   expectOldData,
   expectStart,
   lastPosition,
   lookAtOriginal,
-} from '../../../src/postgres/upgrade/upgrade.ts';
-import { startPrimary, type PostgresServer } from '../../sandbox/postgres-server.ts';
+} from '../../../src/commands/upgrade/postgres/upgrade.ts';
+import { parseLsn } from '../../../src/domain/lsn.ts';
+import { workOn } from '../../../src/manage/postgres/conf/work-on.ts';
+import type { ManagedContext } from '../../../src/postgres/control/managed-context.ts';
+import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { managedMember, role } from './managed-members.ts';
 import { eachPostgresSince, never, superuser } from './servers.ts';

@@ -1,14 +1,14 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { noWitness, type Witness, witnessAfter } from '../../../src/agent/view/records/sightings.ts';
+import { leaderHistoryDue, rosterDue } from '../../../src/agent/view/records/wanted.ts';
+import { missingMembersIn } from '../../../src/cluster/roster.ts';
 import { encodeFailover } from '../../../src/consul/codec/lead.ts';
 import { encodeLeaderHistory, encodeRoster } from '../../../src/consul/codec/records.ts';
-import { missingMembersIn } from '../../../src/cluster/roster.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { ChangeCause } from '../../../src/domain/records.ts';
-import { failoversOf } from '../../../src/report/summaries/failovers.ts';
 import { tellTurns } from '../../../src/report/changes/telling.ts';
+import { failoversOf } from '../../../src/report/summaries/failovers.ts';
 import { wordsOf } from '../../../src/report/words/wording.ts';
-import { leaderHistoryDue, rosterDue } from '../../../src/view/records/wanted.ts';
-import { noWitness, type Witness, witnessAfter } from '../../../src/view/records/witness.ts';
 import { type AgentRun, simKeys } from '../sim-agent.ts';
 import { LeadChecks } from './lead-checks.ts';
 import { type LeadMember, LeadWorld } from './lead-world.ts';

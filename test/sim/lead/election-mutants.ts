@@ -1,10 +1,10 @@
 import { isUnready } from '../../../src/domain/slot.ts';
-import { missingSlots } from '../../../src/plan/lead/fitness.ts';
-import { mayHaveMoreData } from '../../../src/plan/lead/more-data.ts';
-import { hasReplayed, replayDelayOf } from '../../../src/plan/lead/successors.ts';
-import { replayReport } from '../../../src/view/lead/replay.ts';
-import { blockAfterPromotion } from '../../../src/view/slots/foreign-gate.ts';
-import { drillFailureOf } from '../../../src/view/slots/last-drill.ts';
+import { missingSlots } from '../../../src/manage/plan/fitness.ts';
+import { mayHaveMoreData } from '../../../src/manage/plan/more-data.ts';
+import { hasReplayed, replayDelayOf } from '../../../src/manage/plan/successors.ts';
+import { replayReport } from '../../../src/manage/view/replay.ts';
+import { blockAfterPromotion } from '../../../src/slots/view/foreign-gate.ts';
+import { drillFailureOf } from '../../../src/slots/view/last-drill.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 import { basicLease } from './lease-mutants.ts';

@@ -1,4 +1,4 @@
-import { incarnationStart, predatesBecause, twoPhaseBecause } from '../../../src/view/slots/incarnation.ts';
+import { incarnationStart, predatesBecause, twoPhaseBecause } from '../../../src/slots/view/incarnation.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

@@ -1,8 +1,8 @@
 import { decodeTerms } from '../../../src/consul/codec/lead.ts';
-import { decodeLease } from '../../../src/consul/codec/lease.ts';
+import { decodeLease } from '../../../src/consul/codec/lease-key.ts';
 import { formatLsn } from '../../../src/domain/lsn.ts';
-import { leadershipOf, type LeadershipState } from '../../../src/plan/lead/states.ts';
-import { transitions } from '../../../src/plan/lead/transitions.ts';
+import { leadershipOf, type LeadershipState } from '../../../src/manage/plan/states.ts';
+import { transitions } from '../../../src/manage/plan/transitions.ts';
 import { type Goal, unfinishedSlots } from '../at-rest.ts';
 import { Judge } from '../judge.ts';
 import type { PgServer } from '../pg-server.ts';

@@ -1,10 +1,10 @@
-import { ownCandidacy } from '../../../src/plan/lead/race.ts';
-import { toldRemoteSlots } from '../../../src/view/lead/remote-slots.ts';
-import { beyondAtPromotion } from '../../../src/view/slots/positions.ts';
-import { isReadDue, unreadBecause } from '../../../src/view/slots/reads.ts';
-import { isStalled, needsSecondAdvance } from '../../../src/view/slots/stalled.ts';
-import { verdictsOf } from '../../../src/view/slots/verdict.ts';
-import { estimatedBeyond } from '../../../src/view/slots/site-bound.ts';
+import { ownCandidacy } from '../../../src/manage/plan/race.ts';
+import { beyondAtPromotion } from '../../../src/slots/view/positions.ts';
+import { isReadDue, unreadBecause } from '../../../src/slots/view/reads.ts';
+import { toldRemoteSlots } from '../../../src/slots/view/remote-slots.ts';
+import { estimatedBeyond } from '../../../src/slots/view/site-bound.ts';
+import { isStalled, needsSecondAdvance } from '../../../src/slots/view/stalled.ts';
+import { verdictsOf } from '../../../src/slots/view/verdict.ts';
 import { replace } from '../breakable.ts';
 import { aheadOfConsumers, withoutGaps } from '../mutants.ts';
 import type { LeadMutant } from './lead-mutants.ts';

@@ -1,12 +1,12 @@
-import { senderCounts } from '../../../src/domain/senders.ts';
 import { NEVER, Subject } from 'rxjs';
-import type { AgentPorts } from '../../../src/agent-ports.ts';
+import type { AgentPorts } from '../../../src/agent/agent-ports.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { noTags, type Tags } from '../../../src/domain/config.ts';
 import type { Ledger } from '../../../src/domain/local.ts';
 import type { Lsn } from '../../../src/domain/lsn.ts';
 import type { ManagedSelf } from '../../../src/domain/managed.ts';
 import type { AgentRequest } from '../../../src/domain/request.ts';
+import { senderCounts } from '../../../src/domain/senders.ts';
 import { majorOf } from '../../../src/domain/version.ts';
 import { type LocalServer, ServerError } from '../../../src/postgres/port.ts';
 import { healthyLink, type LinkContext, type LinkFaults } from '../link.ts';

@@ -1,10 +1,10 @@
-import { consentsIn } from '../../../src/cluster/lease.ts';
+import { consentsIn } from '../../../src/cluster/witnesses.ts';
 import { evictionLimit, longGrant } from '../../../src/domain/lease.ts';
-import { canVouch, planLease } from '../../../src/plan/lead/lease.ts';
-import { isNamesakeOfHolder } from '../../../src/view/lead/former-leader.ts';
-import { withLeaseEvent } from '../../../src/view/lead/lease-memory.ts';
-import { listsAll, ownAfterVoucher } from '../../../src/view/lead/own-lease.ts';
-import { isWitness, mayLeaseLast, mayVouch, wasAbsent, witnessed } from '../../../src/view/lead/seen-lease.ts';
+import { canVouch, planLease } from '../../../src/manage/plan/extended-lease.ts';
+import { isNamesakeOfHolder } from '../../../src/manage/view/former-leader.ts';
+import { withLeaseEvent } from '../../../src/manage/view/lease-memory.ts';
+import { listsAll, ownAfterVoucher } from '../../../src/manage/view/own-lease.ts';
+import { isWitness, mayLeaseLast, mayVouch, wasAbsent, witnessed } from '../../../src/manage/view/seen-lease.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

@@ -1,4 +1,4 @@
-import { ownLease } from '../../../src/view/tenure.ts';
+import { ownLease } from '../../../src/turn/tenure.ts';
 import type { LeadScene, SceneEnd } from './lead-scenes.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';
 import { endSessions, leaderOf, once, othersThan, remove, setStream } from './scene-moves.ts';

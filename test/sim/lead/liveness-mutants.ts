@@ -1,9 +1,9 @@
 import { NEVER } from 'rxjs';
-import { nextStep } from '../../../src/lifeline/decision.ts';
-import { abdicatesBecause, brokenBecause } from '../../../src/plan/lead/broken.ts';
-import { answeringServer } from '../../../src/view/health.ts';
-import { freshLook } from '../../../src/view/select.ts';
-import { watchClockJumps } from '../../../src/watch/clock-jumps.ts';
+import { watchClockJumps } from '../../../src/agent/watch/clock-jumps.ts';
+import { nextStep } from '../../../src/manage/lifeline/decision.ts';
+import { abdicatesBecause, brokenBecause } from '../../../src/manage/plan/broken.ts';
+import { answeringServer } from '../../../src/turn/health.ts';
+import { freshLook } from '../../../src/turn/select.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

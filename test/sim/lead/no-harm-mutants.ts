@@ -1,4 +1,4 @@
-import { serviceReporter } from '../../../src/act/service.ts';
+import { serviceReporter } from '../../../src/agent/act/service.ts';
 import { clusterConfigOf } from '../../../src/cluster/config.ts';
 import { reportUnknownKeys } from '../../../src/config/misspelled-keys.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';

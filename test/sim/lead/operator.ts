@@ -1,14 +1,14 @@
 // The property L2.11: without a primary, a member takes over in bounded time, or `status` prints a command that gives one.
 
-import { outlookOf, type Outlook } from '../../../src/cluster/outlook.ts';
+import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
+import { configIn } from '../../../src/cluster/config.ts';
+import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
+import { type Outlook, outlookOf } from '../../../src/cluster/outlook.ts';
 import type { Rescue } from '../../../src/cluster/rescue.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
-import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
-import { configIn } from '../../../src/cluster/config.ts';
 import { decodeKeys } from '../../../src/consul/codec.ts';
 import { encodeFailover } from '../../../src/consul/codec/lead.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
-import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { simKeys } from '../sim-agent.ts';
 import type { LeadWorld } from './lead-world.ts';
 import { leaderOf } from './scene-moves.ts';

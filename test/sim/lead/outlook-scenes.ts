@@ -1,5 +1,5 @@
+import { outlookOfView } from '../../../src/agent/plan/outlook.ts';
 import { isHarmless, type Outlook } from '../../../src/cluster/outlook.ts';
-import { outlookOfView } from '../../../src/plan/outlook.ts';
 import type { Random } from '../random.ts';
 import type { LeadScene } from './lead-scenes.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';

@@ -1,11 +1,11 @@
-import { act } from '../../../src/plan/intent.ts';
-import { planRelease } from '../../../src/plan/lead/release.ts';
-import { acknowledgedPause } from '../../../src/plan/lead/saved-config.ts';
-import { isComingBack } from '../../../src/plan/lead/withheld-bid.ts';
-import { leadAfterNotes } from '../../../src/view/lead/lead-memory.ts';
-import { leaseToRelease } from '../../../src/view/lead/lease.ts';
-import { hasStoppedFencingAfter, unfencedAfter, unfencedLeader } from '../../../src/view/lead/unfenced.ts';
-import { isPaused } from '../../../src/view/select.ts';
+import { planRelease } from '../../../src/manage/plan/release.ts';
+import { acknowledgedPause } from '../../../src/manage/plan/saved-config.ts';
+import { isComingBack } from '../../../src/manage/plan/withheld-bid.ts';
+import { leadAfterNotes } from '../../../src/manage/view/lead-memory.ts';
+import { hasStoppedFencingAfter, unfencedAfter, unfencedLeader } from '../../../src/manage/view/unfenced.ts';
+import { leaseToRelease } from '../../../src/manage/view/write-guard.ts';
+import { act } from '../../../src/turn/intent.ts';
+import { isPaused } from '../../../src/turn/select.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

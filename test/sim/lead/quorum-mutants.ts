@@ -1,8 +1,8 @@
 import { lacksVotes } from '../../../src/cluster/quorum.ts';
 import { parseCommitRule, restrictedTo } from '../../../src/domain/commit-rule.ts';
-import { lacksQuorumOfVotes } from '../../../src/plan/lead/quorum-votes.ts';
-import { possiblePromises, provenRule, quorumAfter } from '../../../src/view/lead/quorum-proof.ts';
-import { repliesAfter } from '../../../src/view/lead/replies.ts';
+import { lacksQuorumOfVotes } from '../../../src/manage/plan/quorum-votes.ts';
+import { possiblePromises, provenRule, quorumAfter } from '../../../src/manage/view/quorum-proof.ts';
+import { repliesAfter } from '../../../src/manage/view/replies.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 import { basicLease } from './lease-mutants.ts';

@@ -1,9 +1,9 @@
 import { supportsCandidate } from '../../../src/cluster/quorum.ts';
 import { replacedBecause } from '../../../src/cluster/sync.ts';
-import { replacedDataBecause } from '../../../src/plan/lead/replaced-data.ts';
-import { ownVote } from '../../../src/plan/lead/quorum-votes.ts';
-import { withListedData } from '../../../src/plan/lead/sync-data.ts';
-import { replacedStandbysAfter } from '../../../src/view/lead/replaced-standbys.ts';
+import { ownVote } from '../../../src/manage/plan/quorum-votes.ts';
+import { replacedDataBecause } from '../../../src/manage/plan/replaced-data.ts';
+import { withListedData } from '../../../src/manage/plan/sync-data.ts';
+import { replacedStandbysAfter } from '../../../src/manage/view/replaced-standbys.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

@@ -1,6 +1,6 @@
 import { rescueIn } from '../../../src/cluster/rescue.ts';
-import { planSyncRestore } from '../../../src/plan/lead/failed-handover.ts';
-import { unrecordedBecause } from '../../../src/view/lead/no-record.ts';
+import { planSyncRestore } from '../../../src/manage/plan/failed-handover.ts';
+import { unrecordedBecause } from '../../../src/manage/view/no-record.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

@@ -1,5 +1,5 @@
-import { owesWriteBack, planWriteBack } from '../../../src/plan/lead/write-back.ts';
-import { hasWrittenBack, originOf } from '../../../src/view/restored.ts';
+import { owesWriteBack, planWriteBack } from '../../../src/manage/plan/write-back.ts';
+import { hasWrittenBack, originOf } from '../../../src/turn/snapshot-restore.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

@@ -1,4 +1,4 @@
-import { whyNoRestart } from '../../../src/view/slots/method.ts';
+import { whyNoRestart } from '../../../src/slots/view/method.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

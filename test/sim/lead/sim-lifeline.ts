@@ -1,9 +1,9 @@
+import type { ClockWatcher } from '../../../src/agent/watch/clock-jumps.ts';
 import { leaseReleased } from '../../../src/consul/lease-writes.ts';
 import type { ConsulPort } from '../../../src/consul/port.ts';
 import { deadlineAfterJump, type Guard, lifelineGraceMs } from '../../../src/domain/lead.ts';
-import { nextStep } from '../../../src/lifeline/decision.ts';
+import { nextStep } from '../../../src/manage/lifeline/decision.ts';
 import type { Lifeline } from '../../../src/postgres/managed-port.ts';
-import type { ClockWatcher } from '../../../src/watch/clock-jumps.ts';
 import type { Random } from '../random.ts';
 import { simKeys } from '../sim-agent.ts';
 import type { VirtualTime } from '../virtual-time.ts';
@@ -87,7 +87,7 @@ export class SimLifelines {
   }
 }
 
-/** One lifeline: what `src/lifeline/keeper.ts` does with a real machine, by the same decisions. */
+/** One lifeline: what `src/manage/lifeline/keeper.ts` does with a real machine, by the same decisions. */
 class Keeper {
   isEnded = false;
   onClockJump: (() => void) | null = null;

@@ -1,6 +1,6 @@
-import { finalPosition } from '../../../src/plan/slots/unverified.ts';
-import { inheritedWindows } from '../../../src/view/slots/inherited-windows.ts';
-import { successorsOf } from '../../../src/view/slots/successors.ts';
+import { finalPosition } from '../../../src/slots/plan/unverified.ts';
+import { inheritedWindows } from '../../../src/slots/view/inherited-windows.ts';
+import { successorsOf } from '../../../src/slots/view/successors.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

@@ -1,5 +1,5 @@
-import { surplusTableSyncs, tableSyncsToCopy } from '../../../src/plan/slots/table-sync-copies.ts';
-import { tableSyncGaps } from '../../../src/plan/slots/table-sync-status.ts';
+import { surplusTableSyncs, tableSyncsToCopy } from '../../../src/slots/plan/table-sync-copies.ts';
+import { tableSyncGaps } from '../../../src/slots/plan/table-sync-status.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 

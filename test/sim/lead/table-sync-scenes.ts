@@ -1,4 +1,4 @@
-import { templatesSince } from '../../../src/view/slots/method.ts';
+import { templatesSince } from '../../../src/slots/view/method.ts';
 import { simKeys } from '../sim-agent.ts';
 import { beginSlot, finishSlot } from '../slot-creation.ts';
 import type { LeadScene } from './lead-scenes.ts';

@@ -1,23 +1,23 @@
 import { join } from 'node:path';
 import process from 'node:process';
 import { describe, expect, test } from 'vitest';
-import { archiveHoles } from '../../../src/postgres/wal/archive-holes.ts';
-import { archiveCompleter } from '../../../src/postgres/wal/complete-archive.ts';
-import { workOn } from '../../../src/postgres/conf/work-on.ts';
+import { workOn } from '../../../src/manage/postgres/conf/work-on.ts';
+import { archiveHoles } from '../../../src/manage/postgres/wal/archive-holes.ts';
+import { archiveCompleter } from '../../../src/manage/postgres/wal/complete-archive.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { takeTimelines } from '../../../src/postgres/files/taken-timelines.ts';
+import { Consumer } from '../../demo/consumer.ts';
 import { managedMember } from '../../integration/postgres/managed-members.ts';
 import { never } from '../../integration/postgres/servers.ts';
-import { Consumer } from '../../demo/consumer.ts';
 import { makeOwned, writeOwned } from '../../sandbox/base-backup.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { emptyServer } from '../../sandbox/postgres-server.ts';
 import { run } from '../../sandbox/run.ts';
-import { slotkeeper, useCluster } from '../../support/cluster.ts';
-import { timeoutMs, untilLeads } from '../../support/cluster-state.ts';
-import { backupTools, type BackupTool } from '../../support/backups/tools.ts';
 import { archiveAll } from '../../support/backups/restored-server.ts';
+import { type BackupTool, backupTools } from '../../support/backups/tools.ts';
+import { timeoutMs, untilLeads } from '../../support/cluster-state.ts';
+import { slotkeeper, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 
 /** WAL that a slot needs stays in the archive, although the backups that it belongs to are old. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { hasWrittenBack, isWrittenBack } from '../../../src/view/restored.ts';
-import { useCluster, twoStandbys, listedProblems } from '../../support/cluster.ts';
+import { hasWrittenBack, isWrittenBack } from '../../../src/turn/snapshot-restore.ts';
 import { timeoutMs } from '../../support/cluster-state.ts';
+import { listedProblems, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
-import { byUnit } from '../../../src/cli/init/server-commands.ts';
+import { byUnit } from '../../../src/commands/init/server-commands.ts';
 import { applyRole } from '../../support/hosts/ansible.ts';
 import { followHintOnHost } from '../../support/hosts/hints.ts';
 import { reboot } from '../../support/hosts/hosts.ts';

@@ -1,15 +1,15 @@
+import type { Turn } from '../../../src/agent/plan/plan.ts';
 import type { ClusterKeys, HistoryEntry, Member, SlotHistoryEntry, StatusExtras } from '../../../src/domain/cluster.ts';
 import type { DynamicConfig } from '../../../src/domain/config.ts';
 import type { ConsumerReport } from '../../../src/domain/consumer.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
 import type { Progress } from '../../../src/domain/progress.ts';
-import { sentenceOf, type Reason } from '../../../src/domain/reason.ts';
+import { type Reason, sentenceOf } from '../../../src/domain/reason.ts';
 import type { Tenure } from '../../../src/domain/records.ts';
 import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
-import type { Turn } from '../../../src/plan/plan.ts';
 import type { AgentEvent } from '../../../src/report/event/event.ts';
-import type { View } from '../../../src/view/view.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { withLead } from '../../support/lead.ts';
 import {
   aKey,

@@ -1,7 +1,7 @@
 // Today's configuration readers against those of every release. No server is started.
 
 import { beforeAll, describe, expect, test } from 'vitest';
-import { clusterSettingFindings, fileSettingFindings } from '../../../src/cli/doctor/downgrade/settings.ts';
+import { clusterSettingFindings, fileSettingFindings } from '../../../src/commands/doctor/downgrade/settings.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig, onlyForLeading } from '../../../src/config/dynamic.ts';
 import { isMap } from '../../../src/config/field.ts';
@@ -11,13 +11,13 @@ import { storedFiles } from '../../../src/domain/stored-files.ts';
 import { extent } from '../../support/extent.ts';
 import { recordedConfigurations } from '../../support/released/configurations.ts';
 import {
+  type Input,
   isAccepted,
+  type Readers,
   readersOf,
+  type Reading,
   readWith,
   withCheckout,
-  type Input,
-  type Readers,
-  type Reading,
 } from '../../support/released/readers.ts';
 import { earlierReleases, recordingOf, releases } from '../../support/released/recording.ts';
 import { factsOf } from '../../support/released/release-facts.ts';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import pg from 'pg';
-import { byAutoctl } from '../../../src/cli/init/server-commands.ts';
+import { byAutoctl } from '../../../src/commands/init/server-commands.ts';
 import type { SandboxMember } from '../../sandbox/cluster.ts';
 import { freePort } from '../../sandbox/ports.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';

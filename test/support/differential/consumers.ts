@@ -1,7 +1,11 @@
 import { expect } from 'vitest';
+import {
+  decodeDigests,
+  type Decoder,
+  type TransactionDigest,
+} from '../../../src/commands/drill/postgres/decode-digests.ts';
+import { compareDigests } from '../../../src/commands/drill/postgres/digests.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
-import { compareDigests } from '../../../src/postgres/drill/digests.ts';
-import { decodeDigests, type Decoder, type TransactionDigest } from '../../../src/postgres/sql/decode-digests.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 
 export const database = 'shop';

@@ -3,8 +3,8 @@
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { parseLsn } from '../../../src/domain/lsn.ts';
-import { readSlotBackup } from '../../../src/postgres/backup/slot-backup.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
+import { readSlotBackup } from '../../../src/slots/postgres/backup/slot-backup.ts';
 import { takeBaseBackup } from '../../sandbox/base-backup.ts';
 import type { MemberSpec, SandboxCluster } from '../../sandbox/cluster.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
@@ -30,7 +30,7 @@ import {
 import { everySlot, failOver, observedPair, untilTemplate } from './pair.ts';
 import { recreated } from './recreated.ts';
 import { subscriptions } from './subscriptions.ts';
-import { Trial, restartpoint } from './trial.ts';
+import { restartpoint, Trial } from './trial.ts';
 import { decodingSettings } from './workload.ts';
 
 const alone = [{ name: 'alpha', upstream: null }];

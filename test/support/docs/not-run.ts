@@ -19,7 +19,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/beside-patroni.md': 'there is no Patroni: test/suites/patroni/beside.test.ts',
   'docs/instead-of-patroni.md': 'there is no Patroni: test/suites/adoption/patroni.test.ts',
   'docs/differences-from-patroni.md': 'there is no Patroni: test/suites/patroni/configuration.test.ts',
-  'docs/backups.md': 'there is neither an archive nor a backup: test/unit/cli/backup-info.test.ts',
+  'docs/backups.md': 'there is neither an archive nor a backup: test/unit/commands/backup-info.test.ts',
   'docs/upgrade-postgresql.md': 'nothing leads, and there is no newer PostgreSQL: test/suites/majors/upgrade.test.ts',
   'docs/manage-a-cluster.md': 'nothing leads: test/integration/cli/operator.test.ts',
   'docs/remove.md': 'the other pages need the agents: test/cluster/remove.test.ts',

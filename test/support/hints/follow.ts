@@ -4,8 +4,8 @@
 import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { expect } from 'vitest';
-import { doctor } from '../../../src/cli/doctor/doctor.ts';
 import { assess, type ClusterHealth } from '../../../src/cluster/assessment.ts';
+import { doctor } from '../../../src/commands/doctor/doctor.ts';
 import { type Hint, type Step, stepsOf, wordsOfStep } from '../../../src/domain/hints/hint.ts';
 import { example, type StepName } from '../../../src/domain/hints/steps.ts';
 import { actionOf } from '../../../src/domain/runbook/entry.ts';

@@ -2,7 +2,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
-import { programVersion } from '../../../src/cli/version.ts';
+import { programVersion } from '../../../src/commands/version.ts';
 import { run } from '../../sandbox/run.ts';
 
 const name = `slotkeeper_${programVersion()}_${process.arch === 'x64' ? 'amd64' : process.arch}.deb`;

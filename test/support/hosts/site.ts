@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, beforeEach, onTestFailed } from 'vitest';
-import type { ClusterSummary } from '../../../src/cli/status/cluster-summary.ts';
+import type { ClusterSummary } from '../../../src/commands/status/cluster-summary.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../eventually.ts';
-import { bootHosts, patiently, thisMachine, type Host } from './hosts.ts';
+import { bootHosts, type Host, patiently, thisMachine } from './hosts.ts';
 import { startConsulOn, startReplication } from './replication.ts';
 
 /** Booted hosts with Debian's cluster 15/main and plain replication from the first. The Consul server has a host of its own. */

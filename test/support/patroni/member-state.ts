@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import type { Difference } from '../../../src/cli/doctor/takeover/difference.ts';
+import type { Difference } from '../../../src/commands/doctor/takeover/difference.ts';
 import { settingsOf } from '../../../src/postgres/connection/conninfo.ts';
 import type { SandboxMember } from '../../sandbox/cluster.ts';
 

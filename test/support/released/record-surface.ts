@@ -21,7 +21,7 @@ const subjectsOf = (kind: string): readonly string[] => [
 
 async function constantsOfRelease(): Promise<readonly string[]> {
   const load = (path: string): Promise<unknown> => import(join(dirname(program), path));
-  const { exitCodes } = (await load('cli/exit-code.js')) as { exitCodes: Readonly<Record<string, number>> };
+  const { exitCodes } = (await load('commands/exit-code.js')) as { exitCodes: Readonly<Record<string, number>> };
   const { eventKinds } = (await load('report/words/wording.js')) as { eventKinds: readonly string[] };
   return [
     ...Object.entries(exitCodes).map(([name, status]) => `exit ${name} ${status}`),

@@ -2,11 +2,11 @@
 // The release's own code writes every value. Only the sandbox's path and the boot ID are replaced afterwards.
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, readdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
+import { restorePointsIn } from '../../../src/commands/backup/postgres/wal-restore-points.ts';
 import type * as StatusCodec from '../../../src/consul/codec/status.ts';
-import { restorePointsIn } from '../../../src/postgres/backup/wal-restore-points.ts';
 import { dataDirectory, ownershipOf, walFilesIn, walFileStart } from '../../../src/postgres/files/data-directory.ts';
 import { bootId } from '../../../src/process/process-table.ts';
 import { startCluster } from '../../sandbox/cluster.ts';

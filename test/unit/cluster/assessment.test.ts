@@ -1,36 +1,45 @@
 import { describe, expect, test } from 'vitest';
-import type { Finding } from '../../../src/cli/doctor/checkup.ts';
-import { examine } from '../../../src/cli/doctor/doctor.ts';
-import { rosterWithout } from '../../../src/cli/members/forget-member.ts';
-import { summarize } from '../../../src/cli/status/cluster-summary.ts';
-import { listLines } from '../../../src/cli/status/list.ts';
-import { memberRecords } from '../../../src/cli/status/member-rows.ts';
-import { checkResult } from '../../../src/cli/status/status-check.ts';
-import { statusLines } from '../../../src/cli/status/status.ts';
+import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
+import { plan } from '../../../src/agent/plan/plan.ts';
+import { wantedCheck } from '../../../src/agent/plan/service-check.ts';
 import { assess, type ClusterHealth, healthCodes } from '../../../src/cluster/assessment.ts';
 import { subjectEntries } from '../../../src/cluster/concern.ts';
 import { isOnlyObserved } from '../../../src/cluster/handover-refusal.ts';
 import { missingMembersIn, wantedRoster } from '../../../src/cluster/roster.ts';
+import type { Finding } from '../../../src/commands/doctor/checkup.ts';
+import { examine } from '../../../src/commands/doctor/doctor.ts';
+import { rosterWithout } from '../../../src/commands/members/forget-member.ts';
+import { summarize } from '../../../src/commands/status/cluster-summary.ts';
+import { listLines } from '../../../src/commands/status/list.ts';
+import { memberRecords } from '../../../src/commands/status/member-rows.ts';
+import { checkResult } from '../../../src/commands/status/status-check.ts';
+import { statusLines } from '../../../src/commands/status/status.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { decodeKeys, sameContent } from '../../../src/consul/codec.ts';
 import { encodeMember } from '../../../src/consul/codec/member.ts';
 import { readWith } from '../../../src/consul/codec/reading.ts';
 import { decodeRoster, encodeRoster } from '../../../src/consul/codec/records.ts';
 import { namesakeKey, scopeKeys } from '../../../src/consul/keys.ts';
+import { checkStatusOf } from '../../../src/domain/check.ts';
 import { type ClusterKeys, type Member, noKeys } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
 import { withFixAsText } from '../../../src/domain/hints/hint.ts';
 import type { Roster } from '../../../src/domain/records.ts';
-import { sayOutlook } from '../../../src/plan/outlook-words.ts';
-import { plan } from '../../../src/plan/plan.ts';
-import { checkStatusOf } from '../../../src/domain/check.ts';
-import { wantedCheck } from '../../../src/plan/service-check.ts';
 import { outlookMetrics } from '../../../src/report/metrics/outlook-metrics.ts';
 import { sectionsOf } from '../../../src/report/page/page.ts';
 import { seenOf } from '../../../src/report/page/seen.ts';
 import { aConfig, after, declared, later } from '../../support/situations.ts';
-import { aKey, aMember, aStandbyLook, aTurn, aView, nowMs, nowWallMs } from '../../support/turns.ts';
-import { sessionOf, someKeys } from '../../support/turns.ts';
+import {
+  aKey,
+  aMember,
+  aStandbyLook,
+  aTurn,
+  aView,
+  nowMs,
+  nowWallMs,
+  sessionOf,
+  someKeys,
+} from '../../support/turns.ts';
 
 const plain = { columns: null, colour: false };
 const gamma = { connUrl: 'postgres://gamma.test:5432/postgres', lastSeenWallMs: nowWallMs };

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
+import { plan } from '../../../src/agent/plan/plan.ts';
+import { fold } from '../../../src/agent/view/fold.ts';
+import { notesObservation } from '../../../src/agent/watch/local-look.ts';
 import { clusterConfigOf, isPausedIn } from '../../../src/cluster/config.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
-import { plan } from '../../../src/plan/plan.ts';
-import { wantedLost } from '../../../src/plan/slots/status.ts';
-import { fold } from '../../../src/view/fold.ts';
-import { configOf, isPaused } from '../../../src/view/select.ts';
-import type { View } from '../../../src/view/view.ts';
-import { notesObservation } from '../../../src/watch/local-look.ts';
+import { wantedLost } from '../../../src/slots/plan/status.ts';
+import { configOf, isPaused } from '../../../src/turn/select.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { managed, managedKeys } from '../../support/lead.ts';
 import { actionsOf, kindsOf, later } from '../../support/situations.ts';
 import { aKey, aStatus } from '../../support/turns.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { wantedMember } from '../../../src/agent/plan/publish.ts';
 import { hasFormerServices, memberSlotIn, serviceNameIn, serviceNamesReport } from '../../../src/cluster/names.ts';
 import { decodeMember, encodeMember } from '../../../src/consul/codec/member.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
 import { serviceName } from '../../../src/domain/service.ts';
 import { templateName } from '../../../src/domain/template.ts';
-import { wantedMember } from '../../../src/plan/publish.ts';
 import { aKey, aMember, aPrimaryLook, aStatus, aView, someKeys } from '../../support/turns.ts';
 
 const leader = someKeys().leader!.value!;

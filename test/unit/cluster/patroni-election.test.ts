@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
+import { wantedCheck } from '../../../src/agent/plan/service-check.ts';
 import { assess } from '../../../src/cluster/assessment.ts';
 import { outlookOf } from '../../../src/cluster/outlook.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
-import { sayOutlook } from '../../../src/plan/outlook-words.ts';
-import { wantedCheck } from '../../../src/plan/service-check.ts';
 import { withKeys } from '../../support/situations.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
 

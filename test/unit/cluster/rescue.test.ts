@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
 import { assess } from '../../../src/cluster/assessment.ts';
-import { rescueIn } from '../../../src/cluster/rescue.ts';
 import { rescueHint, resumeWarning } from '../../../src/cluster/rescue-words.ts';
+import { rescueIn } from '../../../src/cluster/rescue.ts';
 import type { ClusterKeys, Key, Member } from '../../../src/domain/cluster.ts';
 import { wordsOf } from '../../../src/domain/hints/hint.ts';
 import type { Bid } from '../../../src/domain/lead.ts';
-import { sayOutlook } from '../../../src/plan/outlook-words.ts';
 import { bidding, leadConfig, managedKeys, memberKeyOf, vacantKeys } from '../../support/lead.ts';
 import { aKey, aStatus } from '../../support/turns.ts';
 

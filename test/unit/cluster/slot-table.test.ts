@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { readinessOf } from '../../../src/cli/slots/ready.ts';
-import { slotRows } from '../../../src/cli/slots/slot-rows.ts';
-import { summarize } from '../../../src/cli/status/cluster-summary.ts';
-import { listLines } from '../../../src/cli/status/list.ts';
+import { wantedCheck } from '../../../src/agent/plan/service-check.ts';
+import { readinessOf } from '../../../src/commands/slots/ready.ts';
+import { slotRows } from '../../../src/commands/slots/slot-rows.ts';
+import { summarize } from '../../../src/commands/status/cluster-summary.ts';
+import { listLines } from '../../../src/commands/status/list.ts';
 import { checkStateOf } from '../../../src/domain/check.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
-import { wantedCheck } from '../../../src/plan/service-check.ts';
 import { slotkeeperMetrics } from '../../../src/report/metrics/slotkeeper-metrics.ts';
 import { seenOf } from '../../../src/report/page/seen.ts';
 import { matrixOf } from '../../../src/report/page/slots.ts';

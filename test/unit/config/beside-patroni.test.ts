@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { decodeAgentConfig, type AgentConfig } from '../../../src/config/agent.ts';
+import { agentSettings } from '../../../src/agent/ports.ts';
+import { type AgentConfig, decodeAgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { besidePatroni } from '../../../src/config/patroni-file.ts';
 import type { DynamicConfig } from '../../../src/domain/config.ts';
-import { agentSettings } from '../../../src/ports.ts';
 
 function fileWith(lines: string): AgentConfig {
   const source = `{scope: main, name: a, consul: {host: localhost}, postgresql: {data_dir: /data}, ${lines}}`;

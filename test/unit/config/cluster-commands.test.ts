@@ -1,12 +1,12 @@
 import { lastValueFrom, of, toArray } from 'rxjs';
 import { describe, expect, test } from 'vitest';
-import { dueCallbacks, type CallbackTurn } from '../../../src/act/callbacks.ts';
 import { effectiveCommands } from '../../../src/cluster/commands.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { noCallbacks, type ServerCommands } from '../../../src/domain/server-commands.ts';
-import { commandsOf } from '../../../src/view/lead/commands.ts';
-import type { View } from '../../../src/view/view.ts';
+import { type CallbackTurn, dueCallbacks } from '../../../src/manage/act/callbacks.ts';
+import { commandsOf } from '../../../src/manage/view/commands.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { managed } from '../../support/lead.ts';
 
 const decode = (config: object) => decodeDynamicConfig(JSON.stringify(config), 'manage');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { mistakes } from '../../../src/cli/failure.ts';
+import { mistakes } from '../../../src/commands/failure.ts';
 import { readYaml } from '../../../src/config/yaml-document.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
 

@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { configText } from '../../../src/cli/config/show-config.ts';
-import { decodeAgentConfig, loadAgentConfig, type AgentConfig, type LoadedConfig } from '../../../src/config/agent.ts';
+import { configText } from '../../../src/commands/config/show-config.ts';
+import { type AgentConfig, decodeAgentConfig, loadAgentConfig, type LoadedConfig } from '../../../src/config/agent.ts';
 import { loadClusterAccess } from '../../../src/config/cluster-access.ts';
 import type { Environment } from '../../../src/config/environment.ts';
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { managedSelf } from '../../../src/agent/ports.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { DynamicConfig } from '../../../src/domain/config.ts';
 import type { ManagedSelf } from '../../../src/domain/managed.ts';
-import { effectivePostgres } from '../../../src/plan/lead/cluster-postgres.ts';
-import { wantedServerPlan } from '../../../src/plan/lead/server-plan.ts';
-import { managedSelf } from '../../../src/ports.ts';
+import { effectivePostgres } from '../../../src/manage/plan/cluster-postgres.ts';
+import { wantedServerPlan } from '../../../src/manage/plan/server-plan.ts';
 import { down, managed } from '../../support/lead.ts';
 
 const decodeFile = (postgresql: object) =>

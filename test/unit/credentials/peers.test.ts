@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { decodeAgentConfig, type AgentConfig } from '../../../src/config/agent.ts';
-import { openPorts } from '../../../src/ports.ts';
+import { openPorts } from '../../../src/agent/ports.ts';
+import { type AgentConfig, decodeAgentConfig } from '../../../src/config/agent.ts';
 
 function configWith(password: string): AgentConfig {
   const restapi = { authentication: { username: 'admin', password } };

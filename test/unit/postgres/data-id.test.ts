@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { readLastTerm, writeTerm } from '../../../src/manage/postgres/files/term-file.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { dataIdOf } from '../../../src/postgres/files/data-id.ts';
-import { readLastTerm, writeTerm } from '../../../src/postgres/files/term-file.ts';
 import { eventually } from '../../support/eventually.ts';
 
 /** Overwrites the control file as a checkpoint does, until the file system's coarse clock shows it. */

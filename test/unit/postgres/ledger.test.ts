@@ -4,14 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { Ledger, LedgerSlot } from '../../../src/domain/local.ts';
-import { remainsOf } from '../../../src/domain/local.ts';
+import { type Ledger, type LedgerSlot, remainsOf } from '../../../src/domain/local.ts';
 import { storedFiles } from '../../../src/domain/stored-files.ts';
 import { type DataDirectory, dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { decodeLedger, encodeLedger, readLedgerFile, writeLedgerFile } from '../../../src/postgres/files/ledger.ts';
-import { createLocalServer } from '../../../src/postgres/local-server.ts';
 import { LedgerError } from '../../../src/postgres/port.ts';
 import { defaultTimeouts } from '../../../src/postgres/settings.ts';
+import { createLocalServer } from '../../../src/slots/postgres/local-server.ts';
 import { assertProperty } from '../../support/property.ts';
 import { systemClock } from '../../support/system-clock.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { readMappings } from '../../../src/postgres/mappings/read-mappings.ts';
 import { withPeriodicCheck } from '../../../src/postgres/wal/wal-source.ts';
+import { readMappings } from '../../../src/slots/postgres/mappings/read-mappings.ts';
 
 test('a long read of WAL ends with the error of its periodic check', async () => {
   let nowMs = 0;

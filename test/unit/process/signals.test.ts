@@ -33,7 +33,7 @@ test('no other code signals a number, or lets pg_ctl do it', async () => {
   const signals = /process\.kill\((?!pid, 0\))|\[\s*'(?:stop|promote|reload|restart|kill)',\s*'-/;
   // A callback is a child that has not been collected yet, so its number is still its own.
   expect(files.filter((_file, at) => signals.test(texts[at]!)).sort()).toEqual([
-    'act/callbacks.ts',
+    'manage/act/callbacks.ts',
     'process/signals.ts',
   ]);
 });

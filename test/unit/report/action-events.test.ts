@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { fold } from '../../../src/agent/view/fold.ts';
 import type { Action, Outcome } from '../../../src/domain/action.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
 import { eventsOf, failureEvents } from '../../../src/report/changes/action-events.ts';
-import { fold } from '../../../src/view/fold.ts';
-import type { View } from '../../../src/view/view.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { aFailure } from '../../support/situations.ts';
 import { aPosition, aView, nowMs, nowWallMs, someKeys } from '../../support/turns.ts';
 

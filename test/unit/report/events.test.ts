@@ -1,13 +1,12 @@
-import { because } from '../../support/turns.ts';
 import { describe, expect, test } from 'vitest';
-import type { Plan, Turn } from '../../../src/plan/plan.ts';
-import type { AgentEvent } from '../../../src/report/event/event.ts';
-import { eventsBetween } from '../../../src/report/changes/events.ts';
+import type { Plan, Turn } from '../../../src/agent/plan/plan.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
-import type { Contact, SessionState, View } from '../../../src/view/view.ts';
+import { eventsBetween } from '../../../src/report/changes/events.ts';
+import type { AgentEvent } from '../../../src/report/event/event.ts';
+import type { Contact, SessionState, View } from '../../../src/turn/view.ts';
 import { aDisk } from '../../support/lead.ts';
 import { aFailure, withLook } from '../../support/situations.ts';
-import { aKey, aMember, aPrimaryLook, aTurn, aView, nowMs, sessionOf, someKeys } from '../../support/turns.ts';
+import { aKey, aMember, aPrimaryLook, aTurn, aView, because, nowMs, sessionOf, someKeys } from '../../support/turns.ts';
 
 const quiet: Partial<Plan> = { problems: [], holds: [] };
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { slotHistoryTable } from '../../../src/cli/slots/slot-history.ts';
-import { changeLines } from '../../../src/cli/status/history.ts';
 import { ofPresentCluster } from '../../../src/cluster/upgrades.ts';
+import { slotHistoryTable } from '../../../src/commands/slots/slot-history.ts';
+import { changeLines } from '../../../src/commands/status/history.ts';
 import { readWith } from '../../../src/consul/codec/reading.ts';
 import { decodeLeaderHistory, encodeLeaderHistory } from '../../../src/consul/codec/records.ts';
 import type { HistoryEntry, SlotHistoryEntry } from '../../../src/domain/cluster.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { summarize } from '../../../src/cli/status/cluster-summary.ts';
-import { statusLines } from '../../../src/cli/status/status.ts';
+import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
+import { outlookOfView } from '../../../src/agent/plan/outlook.ts';
+import { summarize } from '../../../src/commands/status/cluster-summary.ts';
+import { statusLines } from '../../../src/commands/status/status.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
-import { sayOutlook } from '../../../src/plan/outlook-words.ts';
-import { outlookOfView } from '../../../src/plan/outlook.ts';
 import { sectionsOf } from '../../../src/report/page/page.ts';
 import { seenOf } from '../../../src/report/page/seen.ts';
 import { states } from '../../suites/page/states.ts';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { plan } from '../../../src/plan/plan.ts';
-import type { AgentEvent } from '../../../src/report/event/event.ts';
+import { plan } from '../../../src/agent/plan/plan.ts';
 import { eventsBetween } from '../../../src/report/changes/events.ts';
+import type { AgentEvent } from '../../../src/report/event/event.ts';
 import { metricsPage, outcomeTally } from '../../../src/report/metrics/metrics.ts';
 import { fieldsOf, wordsOf } from '../../../src/report/words/wording.ts';
-import type { View } from '../../../src/view/view.ts';
+import type { View } from '../../../src/turn/view.ts';
 import {
   aGateLook,
   aGateView,

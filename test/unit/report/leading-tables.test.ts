@@ -1,16 +1,16 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { leadershipStates, serverStates } from '../../../src/plan/lead/states.ts';
-import { leadingDocument, leadingTables } from '../../../src/report/manual/leading-tables.ts';
+import { plan } from '../../../src/agent/plan/plan.ts';
+import { leadershipStates, serverStates } from '../../../src/manage/plan/states.ts';
 import { eventsBetween } from '../../../src/report/changes/events.ts';
+import { leadingDocument, leadingTables } from '../../../src/report/manual/leading-tables.ts';
 import { wordsOf } from '../../../src/report/words/wording.ts';
-import { plan } from '../../../src/plan/plan.ts';
 import { managed, vacantKeys } from '../../support/lead.ts';
 import { after } from '../../support/situations.ts';
 
 test('the document says what the agent goes by', async () => {
-  const written = await readFile(new URL('../../../src/plan/LEADING.md', import.meta.url), 'utf8');
-  // slotkeeper explain --markdown > src/plan/LEADING.md
+  const written = await readFile(new URL('../../../src/manage/LEADING.md', import.meta.url), 'utf8');
+  // slotkeeper explain --markdown > src/manage/LEADING.md
   expect(written).toBe(leadingDocument(leadingTables()));
 });
 

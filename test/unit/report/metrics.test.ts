@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import type { Turn } from '../../../src/agent/plan/plan.ts';
 import type { Outcome } from '../../../src/domain/action.ts';
-import type { Turn } from '../../../src/plan/plan.ts';
 import { metricsPage, outcomeTally } from '../../../src/report/metrics/metrics.ts';
 import { startRest } from '../../support/rest.ts';
 import { anActionFailure } from '../../support/situations.ts';

@@ -3,7 +3,7 @@ import type { Problem } from '../../../src/domain/problem.ts';
 import { isSameReason, type Reason } from '../../../src/domain/reason.ts';
 import { failureEvents } from '../../../src/report/changes/action-events.ts';
 import { problemEvents } from '../../../src/report/changes/problem-events.ts';
-import type { View } from '../../../src/view/view.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { aFailure } from '../../support/situations.ts';
 import { aTurn, aView } from '../../support/turns.ts';
 

@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { assessmentFrom } from '../../../src/agent/plan/outlook.ts';
+import { restartAdvice } from '../../../src/agent/plan/restart-advice.ts';
 import { sizeText } from '../../../src/base/size.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
@@ -7,17 +9,15 @@ import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { actionsIn, actionsSection } from '../../../src/report/page/actions.ts';
 import { settingsOf, waitingIn } from '../../../src/report/page/configuration.ts';
 import { eventsSection } from '../../../src/report/page/events.ts';
-import { failoversOf } from '../../../src/report/summaries/failovers.ts';
 import { failoversSection } from '../../../src/report/page/failovers.ts';
 import { html, idOf } from '../../../src/report/page/html.ts';
 import { lineChart } from '../../../src/report/page/line-chart.ts';
 import { branches } from '../../../src/report/page/members.ts';
 import { sectionsOf, titleOf } from '../../../src/report/page/page.ts';
-import { restartAdvice } from '../../../src/plan/restart-advice.ts';
-import { sampleOf, seenOf, type Seen } from '../../../src/report/page/seen.ts';
+import { sampleOf, type Seen, seenOf } from '../../../src/report/page/seen.ts';
 import { matrixOf } from '../../../src/report/page/slots.ts';
 import { tasksIn } from '../../../src/report/page/todo.ts';
-import { assessmentFrom } from '../../../src/plan/outlook.ts';
+import { failoversOf } from '../../../src/report/summaries/failovers.ts';
 import { consumerGone, earlier, states } from '../../suites/page/states.ts';
 import { aKey, nowMs, nowWallMs } from '../../support/turns.ts';
 

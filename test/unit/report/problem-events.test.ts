@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Problem } from '../../../src/domain/problem.ts';
 import { problemEvents, type ToldProblems } from '../../../src/report/changes/problem-events.ts';
 import { wordsOf } from '../../../src/report/words/wording.ts';
-import type { View } from '../../../src/view/view.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { aTurn, aView, nowMs, someKeys } from '../../support/turns.ts';
 
 const problem = (what: string, code: Problem['code'] = 'wal_level'): Problem => ({

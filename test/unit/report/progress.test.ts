@@ -2,21 +2,25 @@ import { mkdir, mkdtemp, rm, symlink, truncate, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { progressIn } from '../../../src/cli/maintenance/reinit.ts';
-import { progressDisplay, stagesDisplay } from '../../../src/cli/terminal/progress-display.ts';
-import type { Terminal } from '../../../src/cli/terminal/terminal.ts';
-import { progressInCluster, type MemberProgress } from '../../../src/cluster/progress.ts';
+import { wantedMember } from '../../../src/agent/plan/publish.ts';
+import { restartAdvice } from '../../../src/agent/plan/restart-advice.ts';
+import { type MemberProgress, progressInCluster } from '../../../src/cluster/rebuilding-members.ts';
+import { progressIn } from '../../../src/commands/maintenance/reinit.ts';
+import { progressDisplay, stagesDisplay } from '../../../src/commands/terminal/progress-display.ts';
+import type { Terminal } from '../../../src/commands/terminal/terminal.ts';
 import { decodeMember, encodeMember } from '../../../src/consul/codec/member.ts';
-import { decodeUpgradeProgress, encodeUpgradeProgress, progressToJson } from '../../../src/consul/codec/progress.ts';
+import {
+  decodeUpgradeProgress,
+  encodeUpgradeProgress,
+  progressToJson,
+} from '../../../src/consul/codec/progress-fields.ts';
 import type { Action } from '../../../src/domain/action.ts';
-import { progressFrom, withMeasurement, type Measurements } from '../../../src/domain/progress.ts';
-import { wantedMember } from '../../../src/plan/publish.ts';
-import { restartAdvice } from '../../../src/plan/restart-advice.ts';
-import { dataBytes } from '../../../src/postgres/files/data-size.ts';
-import { copyMeter, measuredIn, withoutProgress } from '../../../src/postgres/data/copy-progress.ts';
-import { amountText, progressEvents, progressText } from '../../../src/report/words/progress.ts';
-import { ownProgress } from '../../../src/view/progress.ts';
-import type { View } from '../../../src/view/view.ts';
+import { type Measurements, progressFrom, withMeasurement } from '../../../src/domain/progress.ts';
+import { copyMeter, measuredIn, withoutProgress } from '../../../src/manage/postgres/data/copy-progress.ts';
+import { dataBytes } from '../../../src/manage/postgres/files/data-size.ts';
+import { ownProgress } from '../../../src/manage/view/own-progress.ts';
+import { amountText, progressEvents, progressText } from '../../../src/report/words/operations.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { after, anActionFailure } from '../../support/situations.ts';
 import { aKey, aMember, aView, nowWallMs, sessionOf, someKeys } from '../../support/turns.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { plan } from '../../../src/agent/plan/plan.ts';
 import { ConsulError } from '../../../src/consul/port.ts';
-import { plan } from '../../../src/plan/plan.ts';
 import { configKey, consulWithConfig, openAccess, startRest } from '../../support/rest.ts';
 
 const stored = '{"ttl":30,"loop_wait":10,"postgresql":{"parameters":{"work_mem":"4MB","jit":"off"}}}';

@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
-import { tagsFrom } from '../../../src/domain/tags.ts';
-import type { View } from '../../../src/view/view.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
+import { tagsFrom } from '../../../src/domain/tags.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { startRest } from '../../support/rest.ts';
 import {
   aKey,

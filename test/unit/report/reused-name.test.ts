@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { slotHistoryLines } from '../../../src/cli/slots/slot-history.ts';
-import { changeLines } from '../../../src/cli/status/history.ts';
+import { slotHistoryLines } from '../../../src/commands/slots/slot-history.ts';
+import { changeLines } from '../../../src/commands/status/history.ts';
 import type { SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import type { Gap } from '../../../src/domain/slot.ts';
 import { failoversSection } from '../../../src/report/page/failovers.ts';

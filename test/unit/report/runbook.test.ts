@@ -1,15 +1,15 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { explain } from '../../../src/cli/reference/explain.ts';
-import { processTerminal } from '../../../src/cli/terminal/terminal.ts';
 import { subjectEntries } from '../../../src/cluster/concern.ts';
+import { explain } from '../../../src/commands/reference/explain.ts';
+import { processTerminal } from '../../../src/commands/terminal/terminal.ts';
 import { wordsOf } from '../../../src/domain/hints/hint.ts';
-import { type Entry, actionsOf, riskSentenceOf } from '../../../src/domain/runbook/entry.ts';
+import { actionsOf, type Entry, riskSentenceOf } from '../../../src/domain/runbook/entry.ts';
 import { problemEntries } from '../../../src/domain/runbook/problems.ts';
 import { symptoms } from '../../../src/domain/runbook/symptoms.ts';
-import { runbookPage } from '../../../src/report/page/runbook-page.ts';
 import { entryOf, runbookCodes, runbookDocument } from '../../../src/report/manual/runbook.ts';
+import { runbookPage } from '../../../src/report/page/runbook-page.ts';
 
 const root = new URL('../../../', import.meta.url);
 

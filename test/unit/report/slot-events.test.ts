@@ -1,9 +1,9 @@
-import { saidSlot } from '../../../src/domain/check.ts';
 import { describe, expect, test } from 'vitest';
+import { saidSlot } from '../../../src/domain/check.ts';
 import type { LogicalSlot, SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
 import { slotEventsBetween, type ToldSlots, verdictEvents } from '../../../src/report/changes/slot-events.ts';
 import { wordsOf } from '../../../src/report/words/wording.ts';
-import type { View } from '../../../src/view/view.ts';
+import type { View } from '../../../src/turn/view.ts';
 import { after } from '../../support/situations.ts';
 import {
   aKey,
@@ -12,10 +12,10 @@ import {
   aStandbyLook,
   aStatus,
   aView,
+  because,
   nowMs,
   nowWallMs,
   someKeys,
-  because,
 } from '../../support/turns.ts';
 
 const verdictOf = (slot: string, verdict: Verdict, over: Partial<SlotVerdict> = {}): SlotVerdict => ({

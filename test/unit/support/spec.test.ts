@@ -10,7 +10,7 @@ test('a rule has its number, its text and its tests', () => {
     '',
     '[a/b]: ../../test/unit/b.test.ts',
   ].join('\n');
-  expect(rulesIn('src/plan/SPEC.md', markdown)).toEqual([
+  expect(rulesIn('src/slots/SPEC.md', markdown)).toEqual([
     {
       number: 'S3.10',
       text: 'Nothing new.',

@@ -1,0 +1,61 @@
+// One step of the loop: a fold and a plan, with two shortcuts. DECISIONS.md says what each saves.
+
+import { equal } from '../../base/equal.ts';
+import type { ConfigDecoder } from '../../domain/config.ts';
+import type { VerdictKind } from '../../domain/slot.ts';
+import { movedSlot } from '../../slots/view/moved-slots.ts';
+import { type Observation, partsOf } from '../../turn/observation.ts';
+import type { View } from '../../turn/view.ts';
+import { confirmed } from '../view/confirmed.ts';
+import { fold } from '../view/fold.ts';
+import { lookAgain } from './pace.ts';
+import { type Plan, plan, type Turn } from './plan.ts';
+import { isInRound, standsDespiteAdvances } from './rounds.ts';
+
+export interface TimedTurn extends Turn {
+  readonly plannedAtMs: number;
+}
+
+export function firstTurn(view: View): TimedTurn {
+  return { view, plan: plan(view), plannedAtMs: -Infinity };
+}
+
+/** Most observations change nothing: then the plan stays, and only the times are updated. */
+export function nextTurn(last: TimedTurn, learnt: Observation, decodeConfig: ConfigDecoder): TimedTurn {
+  const isStanding = learnt.atMs - last.plannedAtMs < last.plan.standsForMs;
+  const view = isStanding ? confirmed(last.view, learnt) : null;
+  if (view !== null) return { ...last, view };
+  const folded = fold(last.view, learnt, decodeConfig);
+  return { view: folded, plan: planAfter(last, folded, learnt), plannedAtMs: learnt.atMs };
+}
+
+/**
+ * The plan after one more observation, which `view` already contains. Most actions end as the plan expected, and then the old
+ * plan remains valid without them.
+ */
+export function planAfter(before: Turn, view: View, learnt: Observation): Plan {
+  // After the start of an action there is nothing to plan until it ends or something else is learnt.
+  const parts = partsOf(learnt);
+  if (parts.every(({ kind }) => kind === 'started')) {
+    const stands = isInRound(view) ? standsDespiteAdvances(view, [], before.plan.holds) : 0;
+    return { ...before.plan, actions: [], standsForMs: stands };
+  }
+  if (!parts.every(isRoutine) || !isAsExpected(before, view)) return plan(view);
+  const stands = standsDespiteAdvances(view, [], before.plan.holds);
+  return { ...before.plan, lookAgain: lookAgain(view, stands), standsForMs: stands };
+}
+
+/** Whether an action only moved positions, as planned. */
+function isRoutine(learnt: Observation): boolean {
+  if (learnt.kind !== 'outcome' || learnt.outcome.kind === 'failed') return false;
+  const moved = movedSlot(learnt.outcome.done);
+  return moved === null ? learnt.outcome.done.action.kind === 'publish_status' : moved.now.position >= moved.target;
+}
+
+/** Whether no verdict has changed, and no action waited for the end of another. */
+function isAsExpected(before: Turn, view: View): boolean {
+  const { isComplete, actions } = before.plan;
+  if (!isComplete || actions.length > 0 || before.view.failures.size > 0) return false;
+  const kinds = ({ verdicts }: View): readonly VerdictKind[] => verdicts.map(({ verdict }) => verdict.kind);
+  return equal(kinds(before.view), kinds(view));
+}

@@ -1,0 +1,59 @@
+import { listedRole } from '../../cluster/quorum.ts';
+import { isSyncStandby, synchronyIn } from '../../cluster/sync.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import type { CommitRole } from '../../domain/service.ts';
+import { configOf, freshLook, ownUpstream, physicalSlots } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
+
+const commitRoles: ReadonlyMap<string, CommitRole> = new Map([
+  ['sync', 'sync'],
+  ['quorum', 'quorum'],
+  ['potential', 'async'],
+  ['async', 'async'],
+] as const);
+
+/**
+ * The standbys of this primary by their slots, or by their application names if they have none. Where an operator sets
+ * `synchronous_standby_names`, only the primary knows which of them are synchronous.
+ */
+export function reportedCommitRoles(view: View): ReadonlyMap<string, CommitRole> {
+  const look = freshLook(view.local);
+  if (look?.role !== 'primary' || (view.self.ha === 'manage' && !isListOfOthers(view, look))) return new Map();
+  const physical = new Set(physicalSlots(look).map(({ name }) => name));
+  return new Map(
+    look.replication.flatMap(({ slotName, applicationName, state, syncState }) => {
+      const role = commitRoles.get(syncState);
+      const isStandby = state === 'streaming' && (slotName === null || physical.has(slotName));
+      return isStandby && role !== undefined ? [[slotName ?? applicationName, role] as const] : [];
+    }),
+  );
+}
+
+function isListOfOthers(view: View, { settings }: ServerLook): boolean {
+  return configOf(view)?.lead.synchronousMode === false && settings.synchronousStandbyNames.trim() !== '';
+}
+
+/** Whether commits wait for this standby; null = unknown. */
+export function ownCommitRole(view: View, keys: ClusterKeys): CommitRole | null {
+  const { name, ha } = view.self;
+  if (ha === 'manage') {
+    const config = configOf(view);
+    const { kind } = synchronyIn(keys, config);
+    if (kind === 'unknown') return null;
+    if (kind === 'off') return reportedRole(view, keys) ?? 'async';
+    if (!isSyncStandby(keys, name)) return 'async';
+    return listedRole(keys, config) === 'quorum_standby' ? 'quorum' : 'sync';
+  }
+  return reportedRole(view, keys);
+}
+
+function reportedRole(view: View, keys: ClusterKeys): CommitRole | null {
+  const leader = leaderName(keys);
+  if (leader === null) return null;
+  const upstream = ownUpstream(view);
+  // Commits never wait for a cascaded standby.
+  if (upstream !== null && upstream !== leader) return 'async';
+  const slot = view.local.look?.settings.primarySlotName ?? '';
+  return keys.members.get(leader)?.value?.extras?.commitRoles?.get(slot === '' ? view.self.name : slot) ?? null;
+}

@@ -1,0 +1,326 @@
+import type { Turn } from '../../agent/plan/plan.ts';
+import { inProse } from '../../base/command.ts';
+import type { Concern } from '../../cluster/concern.ts';
+import { clusterConfigOf } from '../../cluster/config.ts';
+import { verdictConcerns } from '../../cluster/member-concerns.ts';
+import { currentStatus, primariesIn, seesNoKeys } from '../../cluster/members.ts';
+import { ownVerdictsIn } from '../../cluster/slot-table.ts';
+import type { RestConfig } from '../../config/sections/restapi.ts';
+import { checkStateOf } from '../../domain/check.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { type Advice, hint, textOf } from '../../domain/hints/hint.ts';
+import type { Site } from '../../domain/hints/site.ts';
+import { step } from '../../domain/hints/steps.ts';
+import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
+import type { ServerLook, ServerTrouble } from '../../domain/server.ts';
+import type { SlotVerdict } from '../../domain/slot.ts';
+import { versionText } from '../../domain/version.ts';
+import { accessOf, isOpenToAll } from '../../report/rest/access.ts';
+import { describeGate } from '../../report/summaries/explain.ts';
+import { hasRoom, roomProblem } from '../../slots/plan/budget.ts';
+import { mayRestartFor } from '../../slots/view/method.ts';
+import { freshLook } from '../../turn/select.ts';
+import { modeOf, siteOf } from '../../turn/site.ts';
+import type { View } from '../../turn/view.ts';
+
+/** One prerequisite: its state, what was found, and how to correct it. */
+export interface Finding {
+  /** Null = the cluster as a whole. */
+  readonly member: string | null;
+  readonly subject: string;
+  readonly state: 'ok' | Problem['severity'];
+  readonly found: string;
+  readonly fix: Advice | null;
+  /** Present if only this optional procedure needs the fix. The state is then `ok`. */
+  readonly needed_for?: 'rejoin';
+}
+
+export function findingOf(member: string | null, { code, severity, what, fix }: Problem): Finding {
+  return { member, subject: code, state: severity, found: what, fix };
+}
+
+function about(subject: string, state: Finding['state'], found: string, fix: Advice | null = null): Finding {
+  return { member: null, subject, state, found, fix };
+}
+
+/** A concern of the assessment, without the fields that only other reports use. */
+export function findingOfConcern({ member, subject, state, found, fix }: Concern): Finding {
+  return { member, subject, state, found, fix };
+}
+
+/**
+ * What is in order in the cluster as a whole, unless the assessment contradicts it. `ofPatroni`: Patroni's keys, if it manages the
+ * cluster. `keys` are then those of the agents beside it.
+ */
+export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null = null): readonly Finding[] {
+  if (ofPatroni === null && seesNoKeys(keys)) return [];
+  const leader = leaderName(keys);
+  const ownLeader = leader === null ? [] : [about('leader', 'ok', leader)];
+  return [
+    ...(ofPatroni === null ? ownLeader : patroniLeaderFindings(keys, ofPatroni)),
+    ...configFindings(keys),
+    ...(ofPatroni !== null && currentStatus(keys) === null ? [] : [about('gate', 'ok', describeGate(keys))]),
+  ];
+}
+
+/** Every agent reports a configuration that is wrong or was deleted. */
+function configFindings(keys: ClusterKeys): readonly Finding[] {
+  const { kind } = clusterConfigOf(keys);
+  if (kind === 'absent') return [about('configuration', 'ok', 'not in Consul; the defaults apply')];
+  return kind === 'known' ? [about('configuration', 'ok', `read, version ${keys.config?.modifyIndex ?? 0}`)] : [];
+}
+
+function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): readonly Finding[] {
+  const leader = leaderName(ofPatroni);
+  if (leader === null) {
+    const fix = hint`check Patroni's log on each member; to choose a leader, ${step.patroniFailover(null, null)}`;
+    return [about('leader', 'error', 'Patroni has no leader', fix)];
+  }
+  const led = about('leader', 'ok', `${leader} (Patroni)`);
+  // A cluster without any agent is only being previewed.
+  if (keys.members.size === 0 || leaderName(keys) !== null) return [led];
+  const agent = keys.members.get(leader);
+  const state = agent?.session == null ? null : (agent.value?.state ?? 'unknown');
+  if (state !== null && state !== 'running') {
+    const found = `${leader} holds Patroni's leader lock, but its server is not running (${state})`;
+    return [about('leader', 'error', found, `check the logs of Patroni and PostgreSQL on ${inProse(leader)}`)];
+  }
+  const found = "no slotkeeper agent publishes the primary's slots, so standbys cannot follow them";
+  const fix = `${state === null ? 'start the agent' : "check the agent's log"} on ${inProse(leader)}`;
+  return [led, about('status', 'error', found, fix)];
+}
+
+const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
+  not_running: 'check the log of the program that manages the server, and that of PostgreSQL',
+  starting: 'wait until the server has started',
+  stopping: 'wait until the server has stopped; a shutdown waits for logical consumers to confirm all changes',
+  refused: 'correct postgresql.authentication in the configuration file, or pg_hba.conf on the server',
+  timeout: 'check whether the server hangs, and whether postgresql.listen is correct',
+  other: null,
+};
+
+/** The findings on this member: the prerequisites that are met, and all problems. `isStandbyData`: it is known to start as a standby. */
+export function localFindings({ view, plan }: Turn, isStandbyData = false): readonly Finding[] {
+  const member = view.self.name;
+  const look = freshLook(view.local);
+  const wrong = plan.problems.map((problem) => findingOf(member, problem));
+  const codes = new Set(plan.problems.map(({ code }) => code));
+  // A verdict that the keys only imply is no finding of this member, so the table fills in only without a leader.
+  const { keys } = view.consul;
+  const verdicts =
+    keys !== null && leaderName(keys) === null ? ownVerdictsIn(keys, member, view.verdicts) : view.verdicts;
+  const isUnchecked = look !== null && !look.privileges.checkFiles && mayRestartFor(view, look);
+  const met = (look === null ? [] : prerequisites(look))
+    .filter(({ unless }) => ![...codes].some((code) => unless.test(code)))
+    .filter(({ subject }) => !isUnchecked || subject !== 'privileges')
+    .map(({ subject, found, fix = null }): Finding => ({
+      member,
+      subject,
+      state: fix === null ? 'ok' : 'warning',
+      found,
+      fix,
+    }));
+  return [
+    ...agentFindings(view),
+    ...sessionFindings(view),
+    ...(look === null ? [unreachable(view, isStandbyData)] : met),
+    ...wrong,
+    ...(isUnchecked ? [fileCheckFinding(siteOf(view), look.privileges.role)] : []),
+    ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
+      ? [passwordFinding(member)]
+      : []),
+    ...(look === null ? [] : [slotFinding(member, verdicts, [...codes])]),
+  ];
+}
+
+/** Whether strangers may change the cluster configuration over REST, and with it run commands here. */
+export function restFinding(member: string, restapi: RestConfig): Finding {
+  const finding = { member, subject: 'restapi' };
+  if (!isOpenToAll(accessOf(restapi), restapi.listen.host))
+    return { ...finding, state: 'ok', found: 'write access is restricted', fix: null };
+  return {
+    ...finding,
+    state: 'error',
+    found:
+      'anyone who can reach its port can change the cluster configuration, and so run commands on the database hosts',
+    fix: 'set restapi.authentication, allowlist or verify_client in the configuration file, or listen on 127.0.0.1',
+  };
+}
+
+function fileCheckFinding({ member, database }: Site, role: string): Finding {
+  return {
+    member,
+    subject: 'privileges',
+    state: 'warning',
+    found:
+      "the agent's database role may not check the configuration files: a standby that is restarted to copy a slot stays down if they contain an error",
+    fix: step.grantCheckFiles(role, database),
+  };
+}
+
+function passwordFinding(member: string): Finding {
+  return {
+    member,
+    subject: 'primary_conninfo',
+    state: 'warning',
+    found: 'it contains a password, which PostgreSQL logs whenever a reload changes the setting',
+    fix: 'move the password to a file in .pgpass format that only the server can read, and name that file as passfile in primary_conninfo',
+  };
+}
+
+interface Prerequisite {
+  readonly subject: string;
+  /** The codes of the problems that contradict this. */
+  readonly unless: RegExp;
+  readonly found: string;
+  /** Present if it is only just met. */
+  readonly fix?: Advice | null;
+}
+
+function prerequisites(look: ServerLook): readonly Prerequisite[] {
+  const { settings, role, slots } = look;
+  const common: readonly Prerequisite[] = [
+    { subject: 'server', unless: /^server_too_old$/, found: `PostgreSQL ${versionText(look.versionNum)}, ${role}` },
+    { subject: 'wal_level', unless: /^wal_level$/, found: walLevelOf(look) },
+    {
+      subject: 'max_replication_slots',
+      unless: /^max_replication_slots/,
+      found: `${slots.length} of ${settings.maxReplicationSlots} are used`,
+      fix: hasRoom(look, 1) ? null : roomProblem(look).fix,
+    },
+    {
+      subject: 'max_slot_wal_keep_size',
+      unless: /^wal_retention$/,
+      found: settings.maxSlotWalKeepBytes === null ? 'unlimited' : `${settings.maxSlotWalKeepBytes} bytes`,
+    },
+    {
+      subject: 'output_plugin_libraries',
+      unless: /^output_plugin_/,
+      found: settings.outputPlugins?.join(', ') ?? 'no restriction is visible to this role',
+    },
+    { subject: 'privileges', unless: /^privilege_/, found: 'sufficient' },
+  ];
+  if (role === 'primary') return common;
+  const { promotionObstacles, loginRefusals, unmadeChecks = [] } = look;
+  const unmade = new Map(unmadeChecks.map(({ subject, why }) => [subject, `not checked: ${why}`]));
+  const others = [...unmade].filter(([subject]) => subject !== 'promotion' && subject !== 'consumer logins');
+  return [
+    ...common,
+    {
+      subject: 'promotion',
+      unless: /^(not_promotable|replay_stalled)$/,
+      found:
+        unmade.get('promotion') ??
+        (promotionObstacles === undefined
+          ? 'not checked: the check has not ended in time'
+          : 'its limits, free space, recovery commands and folders allow it'),
+    },
+    {
+      subject: 'consumer logins',
+      unless: /^consumer_not_admitted$/,
+      found:
+        unmade.get('consumer logins') ??
+        (loginRefusals === undefined
+          ? 'not checked: no consumer has been seen streaming from the primary'
+          : 'pg_hba.conf admits them as on the primary'),
+    },
+    ...others.map(([subject, found]) => ({ subject, unless: /^check_fails$/, found })),
+    {
+      subject: 'primary_slot_name',
+      unless: /^primary_slot_name$/,
+      found: settings.primarySlotName === '' ? 'none; not needed without logical slots' : settings.primarySlotName,
+    },
+    {
+      subject: 'hot_standby_feedback',
+      unless: /^hot_standby_feedback$/,
+      found: settings.hotStandbyFeedback ? 'on' : 'off; slotkeeper enables it when slots need it',
+    },
+  ];
+}
+
+function walLevelOf(look: ServerLook): string {
+  const { walLevel, effectiveWalLevel } = look.settings;
+  if (walLevel === 'logical' || effectiveWalLevel === null) return walLevel;
+  return `${walLevel} (effective level: ${effectiveWalLevel}; PostgreSQL raises it while logical slots exist)`;
+}
+
+/** Starting a primary's data is safe only if no other member has been promoted since. */
+function startHint({ self, consul: { keys } }: View, isStandbyData: boolean): Advice {
+  if (isStandbyData) return step.startStandby(self.name);
+  const last = keys?.leaderHistory?.value?.at(-1)?.leader;
+  const other = [...(keys === null ? [] : primariesIn(keys)), last ?? self.name].find((name) => name !== self.name);
+  if (other !== undefined)
+    return hint`do not start it as it is: the last primary is ${inProse(other)}, and nothing shows that this server would start as a standby; ${step.rejoin(self.name)}`;
+  return hint`make sure that no standby has been promoted, also none without a running agent; then ${step.startPrimary(self.name)}`;
+}
+
+function unreachable(view: View, isStandbyData: boolean): Finding {
+  const { self, local } = view;
+  const found = local.contact.kind === 'broken' ? local.contact.why : 'it has not been checked';
+  const isOurs = local.trouble === 'not_running' && modeOf(view) === 'observe';
+  const usual = local.trouble === null ? null : troubleFixes[local.trouble];
+  const fix = isOurs ? startHint(view, isStandbyData) : usual;
+  return { member: self.name, subject: 'server', state: 'error', found: `cannot query PostgreSQL: ${found}`, fix };
+}
+
+function agentFindings({ self, consul }: View): readonly Finding[] {
+  const key = consul.keys?.members.get(self.name) ?? null;
+  const runs = (key?.session ?? null) !== null;
+  const finding = { member: self.name, subject: 'agent', fix: null };
+  const otherUrl = key?.value?.extras == null || key.value.connUrl === self.connUrl ? null : key.value.connUrl;
+  if (runs && otherUrl !== null) {
+    const found = `the agent of another server, ${otherUrl}, already uses this name, so this agent cannot start`;
+    return [{ ...finding, state: 'error', found, fix: hints.member_name_taken }];
+  }
+  return runs
+    ? [{ ...finding, state: 'ok', found: 'an agent runs under this name' }]
+    : [
+        {
+          ...finding,
+          state: 'warning',
+          found: 'no agent runs under this name',
+          fix: hint`${step.startAgent(self.name)}, or start the agent as this host usually does`,
+        },
+      ];
+}
+
+/** A TTL that had to be changed is a problem of its own, in the agent's words. */
+function sessionFindings({ self, session }: View): readonly Finding[] {
+  const finding = { member: self.name, subject: 'Consul session' };
+  if (session.kind === 'none') {
+    const fix = 'grant the token the rules that `slotkeeper policy agent` prints, and check consul.checks';
+    return [{ ...finding, state: 'error', found: `cannot be created: ${session.why}`, fix }];
+  }
+  if (session.clampedFrom !== null) return [];
+  return [{ ...finding, state: 'ok', found: `TTL ${session.ttlSeconds} s, as requested`, fix: null }];
+}
+
+export function slotFinding(member: string, verdicts: readonly SlotVerdict[], problems: readonly string[]): Finding {
+  const [concern] = verdictConcerns(member, verdicts, problems);
+  if (concern !== undefined) return findingOfConcern(concern);
+  return {
+    member,
+    subject: 'slots',
+    state: 'ok',
+    found: checkStateOf(verdicts).output.replaceAll('\n', '; '),
+    fix: null,
+  };
+}
+
+/** Findings that several members report in the same words are shown once, for the cluster. */
+export function merged(findings: readonly Finding[]): readonly Finding[] {
+  const sayers = new Map<string, Set<string | null>>();
+  const keyOf = ({ subject, found, state, fix }: Finding): string => [subject, state, found, textOf(fix)].join('\n');
+  for (const finding of findings) {
+    if (finding.state === 'ok') continue;
+    sayers.set(keyOf(finding), (sayers.get(keyOf(finding)) ?? new Set()).add(finding.member));
+  }
+  const common = new Map<string, Finding>();
+  const single = findings.filter((finding) => {
+    if ((sayers.get(keyOf(finding))?.size ?? 0) < 2) return true;
+    common.set(keyOf(finding), { ...finding, member: null });
+    return false;
+  });
+  return [...common.values(), ...single];
+}

@@ -1,0 +1,44 @@
+import { printable } from '../../base/printable.ts';
+import { freshLook } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
+import { adviceLines } from '../terminal/advice-lines.ts';
+
+/** A check that `doctor` could not make. It has neither passed nor failed, and does not affect the exit status. */
+export interface SkippedCheck {
+  readonly subject: string;
+  readonly why: string;
+  /** How to get the check made; null = another finding says so. */
+  readonly fix: string | null;
+}
+
+/** Receives each check that is skipped. */
+export type Skip = (check: SkippedCheck) => void;
+
+export const ignoreSkipped: Skip = () => undefined;
+
+/** The checks that need this member's server, or a shell on another member's host. */
+export function skippedIn({ self, local, consul }: View): readonly SkippedCheck[] {
+  const others = [...(consul.keys?.members.keys() ?? [])].filter((name) => name !== self.name).sort();
+  const server = {
+    subject: 'settings, privileges, slots, archiving, subscriptions',
+    why: `PostgreSQL on ${self.name} could not be queried`,
+    fix: null,
+  };
+  const hosts = {
+    subject: `the hosts of ${others.join(', ')}`,
+    why: 'only what their agents report is known here, not their files, tokens or Consul agents',
+    fix: 'run `slotkeeper doctor` on each of them',
+  };
+  return [...(freshLook(local) === null ? [server] : []), ...(others.length === 0 ? [] : [hosts])];
+}
+
+export function skippedLines(skipped: readonly SkippedCheck[]): readonly string[] {
+  if (skipped.length === 0) return [];
+  return [
+    'Not checked',
+    ...skipped.flatMap(({ subject, why, fix }) => [
+      `  skipped ${printable(`${subject}: ${why}`)}`,
+      ...(fix === null ? [] : adviceLines('          to check: ', fix, { columns: null })),
+    ]),
+  ];
+}

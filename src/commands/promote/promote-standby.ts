@@ -1,0 +1,141 @@
+import { existsSync } from 'node:fs';
+import { systemClock as clock, openPorts } from '../../agent/ports.ts';
+import { withTimeout } from '../../base/with-timeout.ts';
+import { formatLsn, type Lsn } from '../../domain/lsn.ts';
+import { endsServer, obstacleText } from '../../domain/promotion-obstacle.ts';
+import { sentenceOf } from '../../domain/reason.ts';
+import { furthestOf } from '../../domain/server.ts';
+import { postmasterOf } from '../../manage/postgres/promotion/barrier.ts';
+import { promoteBeyond } from '../../manage/postgres/promotion/promote-beyond.ts';
+import { promoteFile, signalPromotion } from '../../manage/postgres/promotion/promote-signal.ts';
+import { withoutReplayConflicts } from '../../manage/postgres/promotion/replay-conflicts.ts';
+import { isInRecovery } from '../../manage/postgres/sql/recovery-state.ts';
+import { connect, type Connection } from '../../postgres/connection/client.ts';
+import { localAddress } from '../../postgres/connection/local-address.ts';
+import { pause } from '../../postgres/control/pause.ts';
+import { type DataDirectory, dataDirectory } from '../../postgres/files/data-directory.ts';
+import { whileAdvancing } from '../../postgres/promotion/last-advances.ts';
+import { forgetSkip } from '../../postgres/promotion/skip-window.ts';
+import { isHeldByBarrier } from '../../postgres/promotion/suspension.ts';
+import { lastAdvances } from '../../slots/view/final-positions.ts';
+import { foreignBecause } from '../../turn/refusal.ts';
+import { logicalSlots } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
+import { agentConfig, type AgentFileOptions } from '../agent.ts';
+import { dryTurn } from '../dry-turn.ts';
+import { UsageError } from '../failure.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { programVersion } from '../version.ts';
+import { announcePromotion } from './announce.ts';
+import { releaseCaller } from './holder.ts';
+import { keysOrWarning, refuseOtherPrimary, refuseRunningUpstream } from './other-primary.ts';
+import { skipTarget } from './skip-target.ts';
+
+interface Options extends AgentFileOptions {
+  readonly beyond: Lsn | null;
+  readonly force: boolean;
+  readonly prepare: boolean;
+}
+
+const pollMs = 10;
+const connectMs = 5_000;
+/** How long `--prepare` keeps the barrier up for a promotion that does not come. */
+const requestWithinMs = 5_000;
+
+const nextSteps =
+  'Next, point primary_conninfo of the other standbys to this server, and run slotkeeper slots --history.';
+
+/** Promotes the local standby or, with `prepare`, guards the caller's promotion of it. Throws if it is not promoted. */
+export async function promoteStandby(options: Options, terminal: Terminal): Promise<void> {
+  const { stop } = terminal;
+  const warn = (text: string): void => terminal.err(`slotkeeper: warning: ${text}`);
+  const config = await agentConfig(options, terminal);
+  const { name, ha, postgresql } = config;
+  if (ha === 'manage' && !options.prepare)
+    throw new UsageError('with ha: manage the agents promote; run slotkeeper switchover or slotkeeper failover');
+  if (ha === 'beside' && !options.prepare)
+    throw new UsageError('Patroni promotes in this cluster; run slotkeeper promote --prepare from its pre_promote');
+  const { consul, server, superuser } = openPorts(config);
+  let connection: Connection | null = null;
+  try {
+    const look = await server.look(stop);
+    if (look.role === 'primary') {
+      terminal.out(`${name} is already a primary.`);
+      return;
+    }
+    let reading: Promise<View> | undefined;
+    const readView = (): Promise<View> =>
+      (reading ??= dryTurn(config, programVersion(), 'assumed', stop).then(({ view }) => view));
+    if (!options.force && !options.prepare) {
+      const login = { database: postgresql.address.database, credentials: superuser() };
+      await refuseRunningUpstream(look, login, stop);
+      const keys = await keysOrWarning(readView(), warn, stop);
+      const foreign = keys === null ? null : foreignBecause(await readView(), look.systemIdentifier);
+      if (foreign !== null)
+        throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
+      if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
+    }
+    for (const obstacle of look.promotionObstacles ?? []) {
+      if (endsServer(obstacle) && !options.force && !options.prepare)
+        throw new Error(`${name} was not promoted: ${obstacleText(obstacle)}; correct that first`);
+      warn(obstacleText(obstacle));
+    }
+    const target = await skipTarget(readView, look, options.beyond, warn, stop);
+    const directory = dataDirectory(postgresql.dataDir);
+    const open = (signal: AbortSignal): Promise<Connection> =>
+      connect(localAddress(postgresql), superuser(), { connectTimeoutMs: connectMs, statementTimeoutMs: 0 }, signal);
+    const watched = { clock, connect: open };
+    connection = await open(stop);
+    const postmaster = await postmasterOf(directory, connection, stop);
+    // Two failover hooks may run at once, and the second has waited at the first one's barrier.
+    if (!(await connection.run(isInRecovery(), stop))) {
+      terminal.out(`${name} is already a primary.`);
+      return;
+    }
+    if (await isHeldByBarrier(directory.root, postmaster)) throw new Error(`${name} is already being promoted`);
+    const announce = async (beyond: Lsn): Promise<void> => {
+      if (logicalSlots(look).length > 0) await announcePromotion(consul, config, beyond, warn, stop);
+    };
+    const advances = (await reading?.then(lastAdvances, () => [])) ?? [];
+    await whileAdvancing({ server, clock }, advances, () => announce(target?.beyond ?? furthestOf(look) ?? 0n));
+    const request = (session: Connection): Promise<void> =>
+      options.prepare ? untilRequested(directory, session, stop) : signalPromotion(directory, postmaster);
+    if (target === null) {
+      await forgetSkip(directory);
+      if (options.prepare) return;
+      const session = connection;
+      await request(session);
+      await withoutReplayConflicts(watched, () => untilPrimary(session, stop));
+      terminal.out(`Promoted ${name} without a WAL skip.`);
+      terminal.out(nextSteps);
+      return;
+    }
+    // The next primary derives this one's ceiling from the announcement.
+    const beforeOpening = async (beyond: Lsn): Promise<void> => {
+      if (beyond > target.beyond) await announce(beyond);
+    };
+    const steps = { directory, clock, connection, target, request, beforeOpening, hasPatroni: options.prepare, warn };
+    const { beyond, isSufficient } = await withoutReplayConflicts(watched, () => promoteBeyond(steps, stop));
+    terminal.out(`Promoted ${name} and skipped its WAL past ${formatLsn(beyond)}.`);
+    const commits = (await server.look(stop).catch(() => null))?.skipWindow?.commits;
+    if (!isSufficient || (commits ?? 'none') !== 'none')
+      warn('consumers that were ahead may miss changes; see slotkeeper slots --history');
+    else if (commits === 'none') terminal.out('Verified: nothing committed before the skip.');
+    if (!options.prepare) terminal.out(nextSteps);
+  } finally {
+    consul.close();
+    await Promise.all([connection?.close(), server.close()]);
+  }
+}
+
+async function untilPrimary(connection: Connection, stop: AbortSignal): Promise<void> {
+  while (await connection.run(isInRecovery(), stop)) await pause(clock, pollMs, stop);
+}
+
+/** Waits for the caller's `pg_ctl promote`. Without a barrier its file may be gone before it is seen. */
+async function untilRequested(directory: DataDirectory, connection: Connection, stop: AbortSignal): Promise<void> {
+  releaseCaller();
+  const limit = withTimeout(stop, requestWithinMs);
+  while (!existsSync(promoteFile(directory)) && (await connection.run(isInRecovery(), limit)))
+    await pause(clock, pollMs, limit);
+}

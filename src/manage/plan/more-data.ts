@@ -1,0 +1,42 @@
+import { isTaggedOut } from '../../cluster/candidates.ts';
+import { compareData } from '../../cluster/election.ts';
+import { synchronyIn } from '../../cluster/sync.ts';
+import type { Member } from '../../domain/cluster.ts';
+import type { Bid } from '../../domain/lead.ts';
+import { configOf, freshLook, isPaused } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
+
+/** Whether this run of the server has streamed. If not, it may lack any amount of WAL. */
+export function hasStreamed({ memory, local }: View): boolean {
+  const { streamedRun } = memory.lead;
+  return streamedRun !== null && streamedRun === freshLook(local)?.startedAtWallMs;
+}
+
+/**
+ * The live members that could lead and have, or may have, more WAL than this one; sorted. Overtaking one would lose commits, so
+ * they get much longer than a turn (L3).
+ */
+export function mayHaveMoreData(view: View, own: Bid): readonly string[] {
+  const { keys } = view.consul;
+  const isSynchronous = synchronyIn(keys, configOf(view)).kind !== 'off';
+  const hasMore = (member: Member): boolean => {
+    const { extras, state } = member;
+    if (extras === null || extras.observes === true || isTaggedOut(member.tags)) return false;
+    const bid = extras.bid !== null && extras.bid.after >= own.after ? extras.bid : null;
+    // A member that has yet to read of the resume is about to become eligible.
+    const isResuming = bid?.unfitCode === 'paused' && !isPaused(view);
+    if (bid !== null && (isResuming || (bid.unfit === null && !bid.isProvisional))) return compareData(bid, own) > 0;
+    // An eligible member has every acknowledged commit, so a guess does not justify the wait.
+    if (isSynchronous) return false;
+    const isStarting = state === 'starting' || state === 'restarting';
+    if (!isStarting && (member.role !== 'replica' || (bid ?? extras.candidacy)?.unfit !== null)) return false;
+    const published = { timeline: member.timeline ?? own.timeline, position: member.xlogLocation ?? 0n };
+    return !hasStreamed(view) || compareData(bid?.unfit === null ? bid : { ...own, ...published }, own) > 0;
+  };
+  return [...(keys?.members ?? [])]
+    .filter(
+      ([name, { session, value }]) => name !== view.self.name && session !== null && value !== null && hasMore(value),
+    )
+    .map(([name]) => name)
+    .sort();
+}

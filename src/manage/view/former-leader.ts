@@ -1,0 +1,125 @@
+import { isStartingIn } from '../../cluster/former-leader.ts';
+import { synchronyIn } from '../../cluster/sync.ts';
+import type { Reason } from '../../domain/reason.ts';
+import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
+import { configOf, dueRequest, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../../turn/select.ts';
+import { usualLeaseMs } from '../../turn/tenure.ts';
+import type { View } from '../../turn/view.ts';
+import { boundByEarlierRun } from './failsafe.ts';
+import { hasLeaderRecord } from './no-record.ts';
+import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
+import { unfencedLeader, wasPrimarySince } from './unfenced.ts';
+
+/**
+ * Why nobody may take the vacant leader key yet (L8); null = any member may. While the former leader's agent is alive, only its
+ * bid proves that its server accepts no more writes. The key alone proves nothing, since somebody may have deleted it. Without
+ * that agent, a stream from its server shows that the server is still running. Then the other members wait until its lease is
+ * over, because the lifeline has stopped the server by then. No time is long enough for a leader that has stopped fencing.
+ */
+export function formerLeaderLives(view: View): Reason | null {
+  return isStarting(view) ?? isNotFenced(view) ?? lastLeaderLives(view) ?? leaseLasts(view);
+}
+
+/** Names the reason for which a live former leader makes no bid, if that is a server that has yet to start (`withheld-bid.ts`). */
+function isStarting(view: View): Reason | null {
+  const leader = formerOf(view);
+  if (leader === null || leader === view.self.name) return null;
+  return isStartingIn(view.consul.keys, leader) ? { code: 'former_starts', leader } : null;
+}
+
+function isNotFenced(view: View): Reason | null {
+  const leader = unfencedLeader(view)?.leader ?? view.self.name;
+  if (leader === view.self.name || hasBidSinceVacant(view, leader) || isForced(view)) return null;
+  return { code: 'former_unfenced', leader };
+}
+
+/**
+ * Whether an operator overrules the wait for an unfenced leader. A plain request that a pause has held back does not become such
+ * an order just because the pause ends.
+ */
+export function isForced(view: View): boolean {
+  const { keys } = view.consul;
+  const isAfterPause = !isPaused(view) && (keys?.failover?.modifyIndex ?? 0) > (keys?.config?.modifyIndex ?? 0);
+  const request = dueRequest(view);
+  return request?.leader === null && (request.force || isAfterPause);
+}
+
+/** The holder of the lease is not the last leader seen here if this member has missed a whole term (L16). */
+function leaseLasts(view: View): Reason | null {
+  const leader = holderOf(view.memory.lead.lease.seen) ?? formerOf(view);
+  if (leader === null) return null;
+  const isFenced = leader === view.self.name ? !isNamesakeOfHolder(view) : hasBidSinceVacant(view, leader);
+  return !isFenced && mayLeaseLast(view) ? { code: 'former_lease_lasts', leader } : null;
+}
+
+/** Whether the lease was granted to this member's name, but neither to this agent nor for this data. */
+export function isNamesakeOfHolder(view: View): boolean {
+  const { lease, lastLeader, deposed } = view.memory.lead;
+  if (holderOf(lease.seen) !== view.self.name) return false;
+  const term = lease.seen.kind === 'extended' ? lease.seen.terms.term : (lastLeader?.term ?? 0);
+  return (deposed?.term ?? -1) < term && !wasPrimarySince(view, term);
+}
+
+function formerOf({ memory, consul }: View): string | null {
+  return memory.lead.lastLeader?.name ?? consul.keys?.terms?.value?.at(-1)?.leader ?? null;
+}
+
+function lastLeaderLives(view: View): Reason | null {
+  const { vacant } = view.memory.lead;
+  const pausedUntilMs = vacant?.pausedUntilMs ?? null;
+  const patroni = primaryOfPatroni(view);
+  if (patroni !== null) return { code: 'patroni_is_primary', member: patroni };
+  const former = formerOf(view);
+  if (former === null || former === view.self.name) return null;
+  const key = view.consul.keys?.members.get(former);
+  // An unreadable key whose session is alive may belong to a running agent.
+  if (key?.session != null && key.value?.extras !== null)
+    return hasBidSinceVacant(view, former) ? null : { code: 'former_may_write', leader: former };
+  const { restored } = view.memory;
+  // The former leader's member key and session may be missing because the snapshot is older than they are.
+  if (restored !== null && view.nowMs - restored.atMs < usualLeaseMs(view))
+    return { code: 'former_may_write_restored', leader: former };
+  // A new Consul has no lock delay for the lease that the lost one granted.
+  const { lastRecord } = view.memory.lead;
+  if (lastRecord !== null && !hasLeaderRecord(view) && view.nowMs - lastRecord.untilMs < usualLeaseMs(view))
+    return { code: 'former_lease_lasts', leader: former };
+  const bound = boundByEarlierRun(view);
+  if (bound !== null) return bound;
+  const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
+  if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
+  // A receiver keeps reporting a stream from a dead host.
+  if (isEvicted(view) && !wasPatroni(view)) return null;
+  // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
+  // former leader.
+  const isStreaming =
+    freshLook(view.local)?.receiver?.status === 'streaming' && (ownUpstream(view) ?? former) === former;
+  // Only a forced failover gets here in a pause, and there is no resume to wait for then.
+  const resumedAtMs = isPaused(view) ? null : pausedUntilMs;
+  const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);
+  const isEarly = view.nowMs - fromMs < usualLeaseMs(view);
+  // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
+  // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
+  // that has voted could still acknowledge them.
+  const isPatroni = wasPatroni(view);
+  const isUnstopped = pausedUntilMs !== null || unfencedLeader(view) !== null || isPatroni;
+  const isUnending =
+    isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
+  if (isStreaming && isUnending && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
+  if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };
+  return isEarly && resumedAtMs !== null ? { code: 'former_may_miss_resume', leader: former } : null;
+}
+
+/** An agent that started during the vacancy has seen no leader. The key `status` shows which program wrote it last. */
+function wasPatroni(view: View): boolean {
+  const isPatronis = view.consul.keys?.status?.value?.extras === null && standbyClusterOf(view) === null;
+  return view.memory.lead.lastLeader?.isPatroni ?? isPatronis;
+}
+
+/** A Patroni that is alive and has lost the key takes it again in its next loop. Otherwise it stops its server and reports that. */
+function primaryOfPatroni(view: View): string | null {
+  for (const [name, { session, value }] of view.consul.keys?.members ?? []) {
+    const isPrimary = value?.extras === null && value.role === 'primary' && value.state === 'running';
+    if (isPrimary && session !== null && name !== view.self.name) return name;
+  }
+  return null;
+}

@@ -1,0 +1,137 @@
+import { currentStatus } from '../../cluster/members.ts';
+import { keyOf, laneOf } from '../../domain/action.ts';
+import { type Lsn, minLsn } from '../../domain/lsn.ts';
+import type { Reason } from '../../domain/reason.ts';
+import { decodingOf, type ServerLook } from '../../domain/server.ts';
+import type { LogicalSlot } from '../../domain/slot.ts';
+import { templateName, walHolderName } from '../../domain/template.ts';
+import { act, hold, type Intent } from '../../turn/intent.ts';
+import { findSlot, type FollowedSlot } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
+import { undecodableWith } from '../view/output-plugins.ts';
+import { templateDamage, templateDatabase, templateFor, templateIn, templateSlots } from '../view/templates.ts';
+import { damageOf } from '../view/verdict.ts';
+import { hasRoom, roomReason } from './budget.ts';
+import { dropUnused } from './drop-unused.ts';
+import { isAnchorNeeded, isMakingWay } from './native-orphans.ts';
+import { tableSyncsToCopy } from './table-sync-copies.ts';
+
+/** A template may lag a little. Each copy of it decodes again what it lags behind. */
+const advanceEveryMs = 2_000;
+/** Every advance decodes from restart_lsn again (FACTS 2). So advances take at most this part of the time. */
+const advanceShare = 0.1;
+
+/** The template does not wait for a consumer that has confirmed nothing for this long, because a template that stays holds WAL. */
+const consumerPauseMs = 30_000;
+
+/**
+ * The template slot of this standby. It is created when needed, kept just behind the primary, re-created when damaged, and
+ * dropped when unneeded. `waiting`: the followed slots that still need a copy of it.
+ */
+export function planTemplates(view: View, look: ServerLook, waiting: readonly FollowedSlot[]): readonly Intent[] {
+  const database = templateDatabase(view, look);
+  const name = database === null ? null : templateName(database);
+  const intents: Intent[] = [];
+  if (database !== null) {
+    const template = templateIn(look, database);
+    const damage = template === null ? null : templateDamage(template);
+    if (template === null) intents.push(createTemplate(look, database));
+    else if (damage !== null) intents.push(dropUnused(view, template, { code: 'template_recreated', cause: damage }));
+    // While copies are dropped for PostgreSQL's own slots, the template must hold what those slots need.
+    else if (!isMakingWay(view, look))
+      intents.push(...advanceTemplate(view, template, [...waiting, ...tableSyncsToCopy(view, look)]));
+  }
+  for (const template of templateSlots(look)) {
+    if (template.name === walHolderName && isAnchorNeeded(view, look)) continue;
+    if (template.name !== name) intents.push(dropUnused(view, template, { code: 'template_unneeded' }));
+  }
+  return intents;
+}
+
+function createTemplate(look: ServerLook, database: string): Intent {
+  const name = templateName(database);
+  const subject = `template slot ${name}`;
+  if (findSlot(look, name) !== undefined) return hold(subject, { code: 'name_taken' });
+  if (!hasRoom(look, 1)) return hold(subject, roomReason(look));
+  if (look.settings.primarySlotName === '') return hold(subject, { code: 'no_primary_slot_name' });
+  if (!look.settings.hotStandbyFeedback) return hold(subject, { code: 'feedback_not_on' });
+  if (decodingOf(look) !== 'on') return hold(subject, { code: 'primary_without_slots' });
+  return act({ kind: 'create_template', slot: name, database });
+}
+
+/**
+ * A template stays behind every slot that may still be copied from it. So it stays behind the position after which new slots
+ * begin, by `status`, and behind the slots that are missing here now.
+ */
+function advanceTemplate(view: View, template: LogicalSlot, waiting: readonly FollowedSlot[]): readonly Intent[] {
+  const from = template.confirmedFlushLsn;
+  const limit = currentStatus(view.consul.keys)?.extras?.templateLsn ?? null;
+  if (from === null || limit === null || template.active) return [];
+  // If the template moved on while consumers are behind it, they might never pass it.
+  const isWaitedFor = (slot: FollowedSlot): boolean =>
+    slot.position < from &&
+    view.nowMs - (view.memory.consumers.get(slot.name)?.movedAtMs ?? -Infinity) < consumerPauseMs;
+  if (waiting.some(isWaitedFor)) return [];
+  // A copy that has begun can still wait for a connection, while its consumer has moved on.
+  const begun = [...view.running.values()].flatMap(({ action }) =>
+    action.kind === 'copy_from_template' ? [action.target] : [],
+  );
+  const target = [...waiting.map(({ position }) => position), ...begun]
+    .filter((position) => position >= from)
+    .reduce((least: Lsn, position) => minLsn(least, position), limit);
+  if (target <= from) return [];
+  const last = view.memory.slots.get(template.name)?.lastAdvance ?? null;
+  if (last !== null && view.nowMs < last.endedAtMs + Math.max(advanceEveryMs, last.tookMs / advanceShare)) return [];
+  return [act({ kind: 'advance_logical_slot', slot: template.name, database: template.database, target })];
+}
+
+const farBehindBytes = 4n * 1024n * 1024n;
+
+/**
+ * Whether a long advance of the template is running or among `planned`. Each copy that did not wait for it would decode the same
+ * WAL. Copies begin in the pause after it, or once it has failed.
+ */
+export function isTemplateCatchingUp(
+  { running, failures }: View,
+  look: ServerLook,
+  planned: readonly Intent[],
+): boolean {
+  const actions = planned.flatMap((intent) => (intent.kind === 'act' ? [intent.action] : []));
+  return templateSlots(look).some(({ name, confirmedFlushLsn: from }) => {
+    const action = running.get(`slot:${name}`)?.action ?? actions.find((each) => laneOf(each) === `slot:${name}`);
+    if (action?.kind !== 'advance_logical_slot' || from === null || failures.has(keyOf(action))) return false;
+    return action.target - from >= farBehindBytes;
+  });
+}
+
+/**
+ * Creates slots as copies of a template, advanced to the consumer's position. An unusable slot is dropped first, but only when
+ * its replacement can be made at once.
+ */
+export function planTemplateCopies(
+  view: View,
+  look: ServerLook,
+  missing: readonly FollowedSlot[],
+  damaged: readonly FollowedSlot[],
+): readonly Intent[] {
+  let added = 0;
+  return [...missing, ...damaged].flatMap((slot): readonly Intent[] => {
+    const subject = `slot ${slot.name}`;
+    if (slot.report.invalidation !== null) return [];
+    const answer = templateFor(look, slot);
+    if (answer.kind !== 'usable') return [hold(subject, answer.why)];
+    const local = findSlot(look, slot.name);
+    if (local?.type === 'logical') {
+      const why = damageOf(slot, local);
+      const cause: Reason = why === null || why.kind === 'ready' ? { code: 'stays_ahead' } : why.reason;
+      return [dropUnused(view, local, { code: 'recreated', cause })];
+    }
+    added += 1;
+    if (!hasRoom(look, added)) return [hold(subject, roomReason(look))];
+    const { database, plugin } = slot.report;
+    const refused = undecodableWith(look, plugin);
+    if (refused !== null) return [hold(subject, refused)];
+    const { name: template } = answer.template;
+    return [act({ kind: 'copy_from_template', slot: slot.name, template, database, plugin, target: slot.position })];
+  });
+}

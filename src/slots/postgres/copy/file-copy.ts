@@ -1,0 +1,140 @@
+import type { Connection } from '../../../postgres/connection/client.ts';
+import { serverError } from '../../../postgres/connection/trouble.ts';
+import { serverControl } from '../../../postgres/control/control.ts';
+import { unitOf, untilUnitHasStarted } from '../../../postgres/control/server-unit.ts';
+import { untilReady } from '../../../postgres/control/until-ready.ts';
+import type { DataDirectory } from '../../../postgres/files/data-directory.ts';
+import type { PlacedSlot } from '../../../postgres/files/ledger.ts';
+import { CopyNotBegunError, type LocalServer, ServerError } from '../../../postgres/port.ts';
+import type { LocalServerSettings } from '../../../postgres/settings.ts';
+import type { LookRow } from '../../../postgres/sql/look.ts';
+import { createLooker } from '../look/looker.ts';
+import { type CopyPreparation, prepareCopy } from './copy-preparation.ts';
+import { clearStaging, placedSlots, readIntent } from './copy-staging.ts';
+import { type CopyPlace, finishInterrupted, releasePins, runCopy } from './copy.ts';
+
+/** The file copy of one server, with what is remembered between its calls. */
+export interface FileCopy extends Pick<LocalServer, 'copySlots' | 'copyWasInterrupted' | 'startAfterCopy'> {
+  /** To be called when a look has found the server running: an intent that is still on disk then belongs to a finished copy. */
+  sawServerRunning(): Promise<void>;
+  /** The slots that an earlier agent's copy put in place, as far as this agent has found them. */
+  inherited(): readonly PlacedSlot[];
+}
+
+export interface FileCopyAccess extends Pick<CopyPreparation, 'settings' | 'ask'> {
+  readonly directory: DataDirectory | null;
+  readonly connect: (signal: AbortSignal) => Promise<Connection>;
+  /** Records the slots in the ledger, so that a later agent knows them if this one is killed. Never throws. */
+  readonly remember: (placed: readonly PlacedSlot[]) => Promise<void>;
+}
+
+export function createFileCopy(access: FileCopyAccess): FileCopy {
+  const { settings, directory } = access;
+  const place = directory === null ? null : copyPlace(settings, directory, access.connect);
+  let busy = false;
+  /** Whether there may be an intent on disk that no copy of this agent is working on. */
+  let mayHaveLeftovers = true;
+  let clearing: Promise<void> = Promise.resolve();
+  let inherited: readonly PlacedSlot[] = [];
+
+  /** On its own connection, because the regular looks continue at the same time. */
+  const look = async (signal: AbortSignal): Promise<LookRow> => {
+    const looker = createLooker(access.connect);
+    try {
+      return await looker.look(signal);
+    } finally {
+      await looker.close();
+    }
+  };
+
+  const inherit = async (where: DataDirectory): Promise<void> => {
+    const intent = await readIntent(where, settings.member);
+    if (intent !== null) {
+      inherited = await placedSlots(where, intent);
+      await access.remember(inherited);
+    }
+    await releasePins(where);
+    await clearStaging(where);
+  };
+
+  const exclusively = async <T>(verb: string, work: (place: CopyPlace) => Promise<T>): Promise<T> => {
+    if (place === null) {
+      throw new ServerError(
+        `${verb}: requires the data directory and a way to stop and start the server`,
+        'other',
+        null,
+      );
+    }
+    if (busy) throw new ServerError(`${verb}: another copy is in progress`, 'other', null);
+    busy = true;
+    try {
+      await clearing;
+      const result = await work(place);
+      mayHaveLeftovers = false;
+      return result;
+    } catch (error) {
+      mayHaveLeftovers = true;
+      throw serverError(verb, error);
+    } finally {
+      busy = false;
+    }
+  };
+
+  return {
+    copySlots: (request, signal) =>
+      exclusively('copy slots', async (where) => {
+        const unit = await unitOf(where.directory.root);
+        if (unit !== null) await untilUnitHasStarted(unit, settings.clock);
+        const preparation = { settings, directory: where.directory, look, ask: access.ask };
+        const { work, skipped } = await prepareCopy(preparation, request, signal).catch((error: unknown) => {
+          throw new CopyNotBegunError(serverError('copy slots', error));
+        });
+        // Without a slot to put in place, the restart is not worth it.
+        if (work.slots.length === 0) return { copied: [], skipped, downMs: 0 };
+        const result = await runCopy(where, work, signal);
+        await access.remember(result.copied);
+        await clearStaging(where.directory);
+        return { ...result, skipped: [...skipped, ...result.skipped] };
+      }),
+    startAfterCopy: async (signal) => {
+      await exclusively('start the server', async (where) => {
+        signal.throwIfAborted();
+        await finishInterrupted(where);
+      });
+      // The first look tells which ledger belongs to this server. Then the slots in place are recorded, and the staging folder is deleted.
+      mayHaveLeftovers = true;
+    },
+    copyWasInterrupted: async () => {
+      if (busy || directory === null) return false;
+      return (await readIntent(directory, settings.member)) !== null;
+    },
+    sawServerRunning: async () => {
+      if (busy || !mayHaveLeftovers || directory === null) return;
+      mayHaveLeftovers = false;
+      // If the agent cannot write to the directory, it has left nothing there.
+      clearing = inherit(directory).catch(() => undefined);
+      await clearing;
+    },
+    inherited: () => inherited,
+  };
+}
+
+/** Null = the agent has no way to stop and start the server. */
+export function copyPlace(
+  settings: LocalServerSettings,
+  directory: DataDirectory,
+  connect: (signal: AbortSignal) => Promise<Connection>,
+): CopyPlace | null {
+  const { clock, control, timeouts, member } = settings;
+  if (control === null) return null;
+  return {
+    member,
+    directory,
+    clock,
+    isManaged: settings.isManaged === true,
+    mappingsWithinMs: 2_000,
+    control: serverControl(control, directory, timeouts, clock),
+    untilReady: () =>
+      untilReady(directory, () => connect(new AbortController().signal), { clock, withinMs: timeouts.startMs }),
+  };
+}

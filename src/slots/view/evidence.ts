@@ -1,0 +1,111 @@
+// A copy is `ready` only with evidence from the server for each of three claims (S2). A reason explains why evidence is missing.
+//
+//   It is the consumer's slot, and protected:  `unprovenBecause`, which compares it with the primary's reports.
+//   It decodes:                                `decodable.ts` for where it starts, and `reads.ts` for what follows.
+//   It outlives the promotion:                 the limit on its WAL, and the standbys that its consumer would wait for.
+//
+// `withEvidence` has the last word on every verdict, also on one that is remembered while there is no leader.
+
+import { currentStatus } from '../../cluster/members.ts';
+import type { Action } from '../../domain/action.ts';
+import type { Status } from '../../domain/cluster.ts';
+import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
+import { furthestOf, type ServerLook } from '../../domain/server.ts';
+import type { LogicalSlot, SlotVerdict, Verdict } from '../../domain/slot.ts';
+import { isNeededFrom } from '../../domain/unreadable-file.ts';
+import { findSlot, type FollowedSlot } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
+import { undecodableBecause } from './decodable.ts';
+import { blockAfterPromotion, namesInList } from './foreign-gate.ts';
+import { otherSlotBecause, predatesBecause, twoPhaseBecause } from './incarnation.ts';
+import { withLastDrill } from './last-drill.ts';
+import { unprotectedBecause } from './protection.ts';
+import { unreadBecause } from './reads.ts';
+import { invalidationPoint } from './wal-limit.ts';
+
+/** Why the copy is not known to start as the primary's slot does, by whatever method it came; null = it is. */
+export function unprovenBecause(
+  view: View,
+  look: ServerLook,
+  followed: FollowedSlot,
+  copy: LogicalSlot,
+): Reason | null {
+  const primary = currentStatus(view.consul.keys)?.extras?.timeline ?? null;
+  if (primary !== look.timeline) return { code: 'other_timeline', timeline: look.timeline, primary };
+  return (
+    undecodableBecause(view.ledger, copy) ??
+    unprotectedBecause(view, look, copy) ??
+    otherSlotBecause(followed, copy) ??
+    predatesBecause(view.ledger, followed, copy) ??
+    twoPhaseBecause(copy, followed.report.twoPhaseAt)
+  );
+}
+
+/** Which evidence is consulted besides the look: the last read of the copy, and the last drill. */
+export interface Consulted {
+  readonly reads: boolean;
+  readonly drills: boolean;
+}
+
+/** The verdict after the claims that this standby alone can judge. Each overrides `ready`, and no other verdict. */
+export function withEvidence(found: SlotVerdict, view: View, look: ServerLook, consulted: Consulted): SlotVerdict {
+  const copy = findSlot(look, found.slot);
+  if (copy?.type !== 'logical') return found;
+  const status = view.memory.lastStatus ?? currentStatus(view.consul.keys);
+  const unless = (last: SlotVerdict, missing: () => Reason | null): SlotVerdict => {
+    const reason = last.verdict.kind === 'ready' ? missing() : null;
+    return reason === null ? last : { ...last, verdict: { kind: 'not_ready', reason } };
+  };
+  const unread = consulted.reads && found.verdict.kind === 'ready' ? unreadBecause(view, copy) : null;
+  const read = unless(found, () => deniedFile(look, copy.name) ?? (unread?.code === 'not_read' ? null : unread));
+  const drilled = consulted.drills ? withLastDrill(read, look, status) : read;
+  // These come last, because `isSound` takes their reasons to mean that nothing else is wrong.
+  return unless(drilled, () => pastLimitBecause(look, copy, status) ?? blockAfterPromotion(view, look, copy) ?? unread);
+}
+
+const ofSoundCopies: ReadonlySet<string | null> = new Set<ReasonCode>(['past_wal_limit', 'gate_blocks', 'not_read']);
+
+/**
+ * Whether the copy lacks no change. It is `ready`, or only a setting is in its way, or only a read is missing. Each can be so on every
+ * standby.
+ */
+export function isSound(verdict: Verdict): boolean {
+  return verdict.kind === 'ready' || ofSoundCopies.has(codeOf(verdict.reason));
+}
+
+/**
+ * Why the checkpoint after a promotion invalidates the copy; null = it does not. An advance over much WAL leaves the restart
+ * position near where it was, so a copy can be past the limit alone. A new copy then helps.
+ */
+function pastLimitBecause(look: ServerLook, copy: LogicalSlot, status: Status | null): Reason | null {
+  const [limit, start, end] = [invalidationPoint(copy, look), copy.restartLsn, furthestOf(look) ?? 0n];
+  if (limit === null || start === null || end < limit) return null;
+  const allowed = look.settings.walKeepBytes ?? look.settings.maxSlotWalKeepBytes ?? 0n;
+  const isAlone = start < (status?.extras?.logical.get(copy.name)?.restartLsn ?? start);
+  return { code: isAlone ? 'too_much_wal' : 'past_wal_limit', start, held: end - start, allowed };
+}
+
+function deniedFile(look: ServerLook, slot: string): Reason | null {
+  const file = look.unreadableFile;
+  const isNeeded = file !== undefined && isNeededFrom(file, findSlot(look, slot)?.restartLsn ?? null);
+  return isNeeded ? { code: 'file_unreadable', path: file.path } : null;
+}
+
+/** Why this action must not decode now: PostgreSQL panics at a snapshot that it may not write. Null = it may, or decodes nothing. */
+export function deniedFileOf({ local: { look } }: View, action: Action): Reason | null {
+  if (look?.unreadableFile === undefined) return null;
+  if (action.kind === 'copy_from_template') return deniedFile(look, action.template);
+  return action.kind === 'advance_logical_slot' || action.kind === 'probe_slot' ? deniedFile(look, action.slot) : null;
+}
+
+/** A remembered verdict without an obstacle that this look may no longer show. `withEvidence` applies the present ones again. */
+export function withoutPastObstacle(found: SlotVerdict, look: ServerLook): SlotVerdict {
+  if (found.verdict.kind !== 'not_ready') return found;
+  const { reason } = found.verdict;
+  // The primary's slots may be unknown now, so the list blocks until the reported names are removed from it.
+  const isOver =
+    reason.code === 'gate_blocks'
+      ? !namesInList(look, reason.setting).some((name) => reason.slots.includes(name))
+      : ['file_unreadable', 'past_wal_limit', 'too_much_wal', 'not_read'].includes(reason.code);
+  return isOver ? { ...found, verdict: { kind: 'ready' } } : found;
+}

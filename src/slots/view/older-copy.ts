@@ -1,0 +1,37 @@
+import { currentStatus } from '../../cluster/members.ts';
+import { maxLsn } from '../../domain/lsn.ts';
+import { furthestOf, type ServerLook } from '../../domain/server.ts';
+import { detailsEveryMs, writingPollMs } from '../../domain/status-pace.ts';
+import { type Xid, xidPrecedes } from '../../domain/xid.ts';
+import type { Memory, View } from '../../turn/view.ts';
+
+// A file copy can be older than every other slot of this standby. Until it arrived, the standby's feedback may have moved the
+// upstream's physical slot past it, and that slot never moves back. An earlier report of the link therefore proves nothing.
+
+/** An upstream has published a new catalog_xmin within this time. */
+const publishedWithinMs = writingPollMs + detailsEveryMs;
+
+/**
+ * Records the arrival of a slot that is older than all those of the previous look. After a copy that an earlier run of the agent
+ * began, there is no previous look, so any slot may be such a one.
+ */
+export function olderCopyAfterLook({ local, memory, nowMs }: View, look: ServerLook): Memory['olderCopy'] {
+  const [before, now] = [local.look === null ? null : oldestCatalogXmin(local.look), oldestCatalogXmin(look)];
+  const mayBeOlder =
+    local.look === null ? local.copyInterrupted : before !== null && now !== null && xidPrecedes(now, before);
+  if (!mayBeOlder) return memory.olderCopy;
+  return { atMs: nowMs, lsn: maxLsn(furthestOf(look) ?? 0n, memory.lastStatus?.optime ?? 0n) };
+}
+
+/** Whether the report of this standby's link may date from before such a slot arrived. Only the leader's has a WAL position. */
+export function mayPredateCopy({ consul, memory: { olderCopy }, nowMs }: View, isOfLeader: boolean): boolean {
+  if (olderCopy === null || nowMs - olderCopy.atMs >= publishedWithinMs) return false;
+  return !isOfLeader || (currentStatus(consul.keys)?.optime ?? 0n) <= olderCopy.lsn;
+}
+
+function oldestCatalogXmin({ slots }: ServerLook): Xid | null {
+  let oldest: Xid | null = null;
+  for (const { catalogXmin } of slots)
+    if (catalogXmin !== null && (oldest === null || xidPrecedes(catalogXmin, oldest))) oldest = catalogXmin;
+  return oldest;
+}

@@ -1,0 +1,209 @@
+import { isDone, type Outcome } from '../../domain/action.ts';
+import type { Status } from '../../domain/cluster.ts';
+import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import type { PositionMemory } from '../../domain/positions.ts';
+import type { Reason } from '../../domain/reason.ts';
+import { furthestOf, type ServerLook } from '../../domain/server.ts';
+import type { SkipTarget } from '../../domain/skip-target.ts';
+import { isTemplateName } from '../../domain/template.ts';
+import { leastAheadBytes, mostAheadBytes } from '../../domain/wal-skip.ts';
+import { freshLook, logicalSlots } from '../../turn/select.ts';
+import { leaseMs, longestLeaseMs } from '../../turn/tenure.ts';
+import type { Failure, Promotion, View } from '../../turn/view.ts';
+import { claimedPositions } from './arrivals.ts';
+import { isStatusLost, succeedsUnknownLeader } from './lost-status.ts';
+import { estimatedBeyond, requestedBeyond } from './site-bound.ts';
+import { ownSuccession, presentSuccession, readBefore, readBound, successionAt, successorsOf } from './successors.ts';
+import { furthestSkip, skipLimitedBecause, slotsLostBySkip, withinFreeSpace } from './wal-limit.ts';
+
+/**
+ * A consumer may have read more from the old primary than the new one has. It reconnects with its old position, and PostgreSQL
+ * silently skips every transaction that commits below it. So a new primary first moves its WAL beyond every possible consumer
+ * position, before clients may write (S9). The old leader's `status` says how far that is.
+ */
+
+/** A position further ahead than this comes from other data, for example from before a restore. */
+export const mostPassedBytes = 4n * mostAheadBytes;
+/** After this many failed attempts, the server opens without it. */
+const mostAttempts = 3;
+
+const paceOverMs = 1_000;
+/** Assumed while there is no session. */
+const usualTtlSeconds = 10;
+
+export const noPositions: PositionMemory = { pace: null, ahead: new Map(), skipped: new Map(), checked: [] };
+
+/** The value of `StatusExtras.ceiling`: how far this leader can get, at its present pace, until its lease is over. */
+export function wantedCeiling(view: View, look: ServerLook, end: Lsn): Lsn | null {
+  if (look.role !== 'primary' || !hasConsumerSlots(look)) return null;
+  const { pace } = view.memory.positions;
+  const forMs = view.session.kind === 'held' ? longestLeaseMs(view) : leaseMs(usualTtlSeconds);
+  const bytes = BigInt(Math.ceil(((pace?.bytesPerSecond ?? 0) * forMs) / 1_000));
+  return end + minLsn(mostAheadBytes, maxLsn(leastAheadBytes, bytes));
+}
+
+function hasConsumerSlots(look: ServerLook): boolean {
+  return logicalSlots(look).some(({ name }) => !isTemplateName(name));
+}
+
+/** How far consumers of the leader that wrote this status may have read; null = it had no logical slots. */
+export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
+  const published = [...slots.values()].reduce(maxLsn, optime);
+  if (extras?.ceiling != null) return maxLsn(published, extras.ceiling);
+  // Patroni and an old slotkeeper publish no ceiling. Nor does a leader that has lost its slots, whose copies are still kept.
+  const hadSlots = extras === null ? slots.size > 0 : extras.logical.size + extras.lost.size > 0;
+  return hadSlots ? published + leastAheadBytes : null;
+}
+
+/** The same with what that leader has reported to this member while it had no Consul. */
+export function readOfLeader({ memory }: View, status: Status | null): Lsn | null {
+  const [told, published] = [memory.lead.failsafe.ceiling, status === null ? null : furthestRead(status)];
+  return told === null ? published : maxLsn(told, published ?? 0n);
+}
+
+/** The position that a standby must pass if it is promoted now, before clients may write. Null = none, or it is too far ahead. */
+export function dueAtPromotion(view: View): Lsn | null {
+  const look = freshLook(view.local);
+  const isUnknown = isStatusLost(view) || (view.memory.lastStatus === null && succeedsUnknownLeader(view));
+  if (look !== null && isUnknown && hasConsumerSlots(look))
+    return maxLsn((furthestOf(look) ?? 0n) + mostAheadBytes, readHere(view).read);
+  const timeline = look?.timeline;
+  return dueHere(view, (status, read, lsn) =>
+    readBefore(status, read, presentSuccession(view, status), timeline === undefined ? null : { timeline, lsn }),
+  );
+}
+
+/** The position that the latest successor skips to, or else the next one will; null = this standby has passed it. */
+export function dueOfSuccessor(view: View): Lsn | null {
+  return dueHere(view, (status, read) => {
+    const successors = successorsOf(view, status);
+    return readBefore(status, read, successionAt(successors, successors.length - 1), null);
+  });
+}
+
+function dueHere(view: View, withSuccessors: (status: Status, read: Lsn, end: Lsn) => Lsn): Lsn | null {
+  const status = view.memory.lastStatus;
+  const { read, end } = readHere(view);
+  const due = status === null || read === 0n ? read : withSuccessors(status, read, end);
+  return due > end ? due : null;
+}
+
+/** How far the consumers of the last leader may have read (0 = there were none), and where this standby's WAL ends. */
+function readHere(view: View): { readonly read: Lsn; readonly end: Lsn } {
+  const look = freshLook(view.local);
+  const beyond = readOfLeader(view, view.memory.lastStatus) ?? 0n;
+  const end = (look === null ? null : furthestOf(look)) ?? 0n;
+  const limit = end + mostPassedBytes;
+  const estimate = beyond > limit ? 0n : maxLsn(beyond, minLsn(limit, estimatedBeyond(view) ?? 0n));
+  return { read: maxLsn(estimate, requestedBeyond(view) ?? 0n), end };
+}
+
+/** What `dueAtPromotion` is derived from, for a promotion that gets further than the last look at the standby (S9.18). */
+export function extensionAtPromotion(view: View): SkipTarget['extension'] {
+  const [look, status, { read }] = [freshLook(view.local), view.memory.lastStatus, readHere(view)];
+  if (look === null || status === null || read === 0n) return undefined;
+  return { bound: readBound(status, read, presentSuccession(view, status)), atMost: furthestSkip(look) };
+}
+
+/** The position that a promotion skips to: `dueAtPromotion` as far as the disk allows, unless the skip would cost a slot. */
+export function beyondAtPromotion(view: View): Lsn | null {
+  const look = freshLook(view.local);
+  const due = dueAtPromotion(view);
+  if (look === null || due === null) return due;
+  const beyond = withinFreeSpace(look, due);
+  return beyond > (furthestOf(look) ?? 0n) && slotsLostBySkip(look, beyond).length === 0 ? beyond : null;
+}
+
+/** Whether this primary must still move its WAL past a position that a consumer may have. */
+export type Passing =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'due'; readonly beyond: Lsn }
+  /** Consumers with such a position skip what commits below it. */
+  | { readonly kind: 'impossible'; readonly beyond: Lsn; readonly why: Reason };
+
+/** The same for a server that is already a primary: somebody else has promoted it, or its agent died during the promotion. */
+export function passingOf(view: View): Passing {
+  const look = freshLook(view.local);
+  if (look?.role !== 'primary' || look.currentLsn === null) return { kind: 'none' };
+  const ahead = [...view.memory.positions.ahead.values()].reduce(maxLsn, 0n);
+  const beyond = maxLsn(ahead, readOfFormerLeaders(view, look) ?? 0n);
+  const requested = requestedBeyond(view) ?? 0n;
+  // The operator has vouched for this distance.
+  if (requested > look.currentLsn && unpassableBecause(view.failures, look, requested - look.currentLsn) === null)
+    return { kind: 'due', beyond: requested };
+  if (beyond <= look.currentLsn) return { kind: 'none' };
+  const bytes = beyond - look.currentLsn;
+  const why: Reason | null =
+    bytes > mostPassedBytes ? { code: 'positions_out_of_reach', bytes } : unpassableBecause(view.failures, look, bytes);
+  return why === null ? { kind: 'due', beyond } : { kind: 'impossible', beyond, why };
+}
+
+function readOfFormerLeaders(view: View, look: ServerLook): Lsn | null {
+  const { memory, local } = view;
+  const status = memory.lastStatus;
+  if (status === null) return null;
+  // On the same timeline this is the same server, which has everything that its consumers have read.
+  const isOfFormer = status.extras === null ? memory.promotion !== null : status.extras.timeline < look.timeline;
+  const read = isOfFormer ? readOfLeader(view, status) : null;
+  const branch = local.history?.timeline === look.timeline ? local.history.switches.at(-1) : undefined;
+  return read === null ? null : readBefore(status, read, ownSuccession(view, status), branch ?? null);
+}
+
+function unpassableBecause(failures: ReadonlyMap<string, Failure>, look: ServerLook, bytes: bigint): Reason | null {
+  if (!look.privileges.switchWal) return { code: 'no_privilege_to_pass' };
+  const limited = skipLimitedBecause(look, (look.currentLsn ?? 0n) + bytes);
+  if (limited !== null) return limited;
+  const failure = failures.get('pass_positions');
+  return failure !== undefined && failure.count >= mostAttempts
+    ? { code: 'told', as: null, text: failure.message }
+    : null;
+}
+
+/** Why clients can't use this primary for the moment; null = they can. */
+export function closedBecause(view: View): Reason | null {
+  const kind = view.running.get('server')?.action.kind;
+  const isDue = kind === 'promote' || kind === 'pass_positions' || passingOf(view).kind === 'due';
+  return isDue || freshLook(view.local)?.settings.closedToWriters === true ? { code: 'positions_to_pass' } : null;
+}
+
+/** Updates the memory after a look; `before`: the previous look. */
+export function positionsAfterLook(view: View, before: ServerLook | null, look: ServerLook): PositionMemory {
+  const known = view.memory.positions;
+  const end = look.currentLsn;
+  if (look.role === 'standby' || end === null) return noPositions;
+  const isSame = before?.role === 'primary' && before.timeline === look.timeline;
+  const ahead = new Map<string, Lsn>();
+  // A look reads the end of the WAL before the slots. So only positions from the previous look are certainly beyond it.
+  for (const [name, claimed] of isSame ? claimedPositions(before) : []) if (claimed > end) ahead.set(name, claimed);
+  // A WAL switch moves the position without writing anything. Our own skip must not enlarge the next one.
+  const pace = paceAfter(view.nowMs, closedBecause(view) === null ? known.pace : null, end - (look.paddingBytes ?? 0n));
+  return { ...(isSame ? known : noPositions), pace, ahead };
+}
+
+function paceAfter(nowMs: number, before: PositionMemory['pace'], end: Lsn): PositionMemory['pace'] {
+  if (before === null || end < before.lsn) return { lsn: end, atMs: nowMs, bytesPerSecond: 0 };
+  const bytes = Number(end - before.lsn);
+  const tookMs = nowMs - before.atMs;
+  if (tookMs >= paceOverMs) return { lsn: end, atMs: nowMs, bytesPerSecond: (bytes * 1_000) / tookMs };
+  // The rate rises at once when a burst begins.
+  return { ...before, bytesPerSecond: Math.max(before.bytesPerSecond, bytes) };
+}
+
+/** If clients could write before the WAL had passed the positions, consumers that were ahead have skipped those changes. */
+export function positionsAfterOutcome(view: View, outcome: Extract<Outcome, { kind: 'done' }>): PositionMemory {
+  const known = view.memory.positions;
+  if (isDone('check_window', outcome.done))
+    return { ...known, checked: [...known.checked, { ...outcome.done.action.range, commits: outcome.done.result }] };
+  if (!isDone('pass_positions', outcome.done) || view.local.look?.settings.closedToWriters !== false) return known;
+  const { promotion } = view.memory;
+  const skipped = new Map(known.skipped);
+  // The last look at the standby may miss its newest WAL. `slot_history` decides later where that ended.
+  for (const [name, read] of promotion === null ? [] : readBeyond(promotion))
+    skipped.set(name, { read, to: outcome.done.result.before });
+  return { ...known, skipped };
+}
+
+/** The slots whose consumers have certainly read more than the promoted server had, with their positions. */
+export function readBeyond({ before }: Promotion, end: Lsn | null = before.reached): ReadonlyMap<string, Lsn> {
+  return new Map([...before.published].filter(([, position]) => end !== null && position > end));
+}

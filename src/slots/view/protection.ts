@@ -1,0 +1,32 @@
+import type { Reason } from '../../domain/reason.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import type { LogicalSlot } from '../../domain/slot.ts';
+import { majorOf } from '../../domain/version.ts';
+import { xidPrecedes } from '../../domain/xid.ts';
+import type { Memory, View } from '../../turn/view.ts';
+import { protectionOf } from './chain.ts';
+import { templatesSince } from './method.ts';
+
+/**
+ * Why catalog rows that the slot needs may be gone, or may be removed before a promotion (FACTS 2, "Readiness"). Null = every
+ * link to the primary has protected them since before any could be removed. This also applies to slots that PostgreSQL
+ * synchronises. A former primary may rejoin with old ones, whose rows the new primary has removed.
+ */
+export function unprotectedBecause(view: View, look: ServerLook, slot: LogicalSlot): Reason | null {
+  if (slot.catalogXmin === null) return { code: 'no_catalog_xmin' };
+  const protection = protectionOf(view, slot.catalogXmin);
+  if (protection.kind === 'unprotected') return protection.why;
+  const from = view.memory.slots.get(slot.name)?.protectedFrom ?? null;
+  if (from === null) return { code: 'protection_not_confirmed' };
+  if (!xidPrecedes(slot.catalogXmin, from) || survived(view.memory, look, slot.name)) return null;
+  return { code: 'catalog_rows_older', catalogXmin: slot.catalogXmin, from };
+}
+
+/**
+ * From 16 on, PostgreSQL invalidates a slot when it replays the removal of rows that the slot needs (FACTS 2). So a slot that is
+ * still valid after the replay has reached the protection's start has lost no row.
+ */
+function survived(memory: Memory, look: ServerLook, slot: string): boolean {
+  const since = memory.slots.get(slot)?.protectedSinceLsn ?? null;
+  return majorOf(look.versionNum) >= templatesSince && since !== null && (look.replayedLsn ?? 0n) >= since;
+}

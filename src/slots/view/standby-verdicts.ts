@@ -1,0 +1,36 @@
+import { equal } from '../../base/equal.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import type { SlotVerdict } from '../../domain/slot.ts';
+import { findSlot } from '../../turn/select.ts';
+import type { SlotsBeforePromotion, View } from '../../turn/view.ts';
+import { hasLostSnapshot, lossOf, missingSnapshot } from './decodable.ts';
+import { withEvidence, withoutPastObstacle } from './evidence.ts';
+import { isOtherIdentity } from './first-positions.ts';
+
+/**
+ * A standby's remembered verdicts after another look. Without a leader they cannot be renewed, and `ready` holds only for the
+ * copy that it was given for: that copy may have been dropped or invalidated, have lost a file or failed a drill, or have gone with
+ * the data. File permissions, the limit on its WAL and the standby list can change either way.
+ */
+export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforePromotion | null {
+  const { asStandby: remembered } = view.memory;
+  const before = view.local.look;
+  if (remembered === null) return null;
+  const isDrilled = before?.role === 'standby' && !equal(before.drills, look.drills);
+  const checked = (last: SlotVerdict): SlotVerdict => {
+    const found = withoutPastObstacle(last, look);
+    if (found.type !== 'logical' || found.verdict.kind !== 'ready') return found;
+    const [was, copy] = [before === null ? undefined : findSlot(before, found.slot), findSlot(look, found.slot)];
+    if (copy?.type !== 'logical')
+      return { ...found, position: null, verdict: { kind: 'not_ready', reason: { code: 'not_here', cause: null } } };
+    // While the server changes its timeline, WAL files are renamed.
+    const loss = lossOf(look.timeline === remembered.timeline ? copy : { ...copy, walOnDisk: null });
+    if (loss !== null) return { ...found, verdict: loss };
+    if (hasLostSnapshot(view.ledger, copy))
+      return { ...found, verdict: { kind: 'not_ready', reason: missingSnapshot(copy) } };
+    if (was?.type === 'logical' && isOtherIdentity(was.identity, copy.identity))
+      return { ...found, verdict: { kind: 'not_ready', reason: { code: 'protection_not_confirmed' } } };
+    return withEvidence(found, view, look, { reads: found !== last, drills: isDrilled || found !== last });
+  };
+  return { ...remembered, verdicts: remembered.verdicts.map(checked) };
+}

@@ -1,0 +1,56 @@
+import { expect, test } from 'vitest';
+import { splitIn } from '../../../../src/cluster/split.ts';
+import type { Member } from '../../../../src/domain/cluster.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
+import { aKey, aMember, sessionOf, someKeys } from '../../../support/turns.ts';
+
+const primary = (name: string) =>
+  [name, aKey(aMember(name, { role: 'primary' }), { session: sessionOf(name) })] as const;
+const keys = someKeys({ members: new Map([primary('alpha'), primary('beta')]) });
+
+test('where another program leads, the server stays to which clients write', () => {
+  expect(textOf(splitIn(keys)?.fix ?? null)).toMatch(
+    /^stop PostgreSQL on beta.*; if clients write there, stop PostgreSQL on alpha.* instead/,
+  );
+});
+
+test('after a promotion, the former primary is to be stopped, even if it still holds the leader key', () => {
+  const [[, alpha], [, beta]] = [primary('alpha'), primary('beta')];
+  const extras = { ...alpha.value!.extras!, problems: ['two_primaries'] };
+  const members = new Map([
+    ['alpha', { ...alpha, value: { ...alpha.value!, extras } }],
+    ['beta', { ...beta, value: { ...beta.value!, timeline: 2 } }],
+  ]);
+  expect(textOf(splitIn(someKeys({ members }))?.fix ?? null)).toMatch(
+    /^beta was promoted \(timeline 2\).*; stop PostgreSQL on alpha/,
+  );
+});
+
+test('where slotkeeper leads, the holder of the leader key stays, and what was written elsewhere is kept', () => {
+  const led = { ...keys, terms: aKey([{ term: 5, leader: 'alpha', timeline: 1, from: null }]) };
+  expect(textOf(splitIn(led)?.fix ?? null)).toMatch(/^stop PostgreSQL on beta.* copy its data directory/);
+});
+
+test('a former primary whose agent has not seen the new one may have died: what it said last proves nothing', () => {
+  const [, alpha] = primary('alpha');
+  const [, beta] = primary('beta');
+  const promoted = aKey({ ...beta.value!, timeline: 2 }, { session: sessionOf('beta') });
+  const withAlpha = (over: Partial<Member>) => {
+    const member = aKey({ ...alpha.value!, ...over }, { session: sessionOf('alpha') });
+    return someKeys({ members: new Map([['alpha', member] as const, ['beta', promoted] as const]) });
+  };
+  const { extras } = alpha.value!;
+  expect(splitIn(withAlpha({}))).toBeNull();
+  expect(splitIn(withAlpha({ extras: { ...extras!, problems: ['two_primaries'] } }))?.primaries).toEqual([
+    'alpha',
+    'beta',
+  ]);
+  // A Patroni says nothing of others, and where slotkeeper leads the key of a leader that is gone is gone before there is a new one.
+  expect(splitIn(withAlpha({ extras: null }))).not.toBeNull();
+  const terms = aKey([{ term: 5, leader: 'beta', timeline: 2, from: null }]);
+  expect(splitIn({ ...withAlpha({}), terms })).not.toBeNull();
+});
+
+test('one primary is no split', () => {
+  expect(splitIn(someKeys())).toBeNull();
+});

@@ -1,0 +1,75 @@
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { printedBy } from '../../../scripts/package/man-page.ts';
+import { agentFileOf } from '../../../src/commands/arguments/default-file.ts';
+import { runCommandLine } from '../../../src/commands/command-line.ts';
+
+const folder = await mkdtemp(join(tmpdir(), 'variable-'));
+afterAll(() => rm(folder, { recursive: true }));
+
+async function fileWith(name: string, text: string): Promise<string> {
+  await writeFile(join(folder, name), text);
+  return join(folder, name);
+}
+
+/** Everything that the command prints or throws. */
+async function slotkeeper(words: readonly string[], file: string): Promise<string> {
+  const said: string[] = [];
+  await runCommandLine(words, {
+    out: (line) => void said.push(line),
+    err: (line) => void said.push(line),
+    columns: null,
+    colour: false,
+    env: { PATRONICTL_CONFIG_FILE: file },
+    onHangup: () => undefined,
+    stop: new AbortController().signal,
+    readInput: () => Promise.resolve(''),
+    confirm: null,
+  }).catch((error: unknown) => said.push(String(error)));
+  return said.join('\n');
+}
+
+const withoutFile = ['restore-slots', 'explain', 'settings', 'metrics', 'demo', 'completion'];
+const required: Readonly<Record<string, readonly string[]>> = {
+  policy: ['agent'],
+  init: ['--yes'],
+  flush: ['switchover'],
+  upgrade: ['--to', '18'],
+  'forget-member': ['node1'],
+  subscriptions: ['host=/nonexistent'],
+  'recreate-slot': ['orders'],
+  query: ['-c', 'select 1'],
+  connect: ['--listen', '127.0.0.1:6432'],
+  'demote-cluster': ['--host', '127.0.0.1'],
+};
+const commands = [...(await printedBy(['--help'], 200)).matchAll(/^ {2}slotkeeper ([a-z-]+)/gm)]
+  .map(([, name = '']) => name)
+  .filter((name) => !withoutFile.includes(name));
+
+test('the list of commands is complete', () => {
+  expect(commands).toEqual(expect.arrayContaining(['agent', 'doctor', 'plan', 'promote', 'status', 'connect']));
+});
+
+test.each(commands)('%s reads the file in PATRONICTL_CONFIG_FILE', async (command) => {
+  const file = await fileWith('broken.yml', 'scope: [');
+  expect(await slotkeeper([command, ...(required[command] ?? [])], file)).toContain(file);
+});
+
+test("the argument overrides the variable, and a patronictl.yaml does not hide this host's file", async () => {
+  const ofHost = await fileWith('host.yml', 'name: node1');
+  const member = await fileWith('member.yml', '{scope: shop, name: node2}');
+  const client = await fileWith('patronictl.yaml', '{scope: shop, consul: {host: localhost}}');
+  expect(await agentFileOf('given.yml', { PATRONICTL_CONFIG_FILE: member }, ofHost)).toBe('given.yml');
+  expect(await agentFileOf(undefined, { PATRONICTL_CONFIG_FILE: member }, ofHost)).toBe(member);
+  expect(await agentFileOf(undefined, { PATRONICTL_CONFIG_FILE: client }, ofHost)).toBe(ofHost);
+  expect(await agentFileOf(undefined, { PATRONICTL_CONFIG_FILE: '' }, ofHost)).toBe(ofHost);
+});
+
+test("init --force does not replace Patroni's file because the variable names it", async () => {
+  const text = '{scope: shop, name: a, consul: {}, bootstrap: {}, postgresql: {data_dir: /data}}';
+  const file = await fileWith('patroni.yml', text);
+  expect(await slotkeeper(['init', '--yes', '--force'], file)).toContain('name the file to write with -c');
+  expect(await readFile(file, 'utf8')).toBe(text);
+});
