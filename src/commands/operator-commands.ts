@@ -30,7 +30,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
             'Switch over to the best candidate at that time',
           ),
       run(async (args) => {
-        const { switchover } = await import('./handover/switchover.ts');
+        const { switchover } = await import('./handover/handover.ts');
         return switchover(
           {
             ...handoverOf(args),
@@ -53,7 +53,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           })
           .example('$0 failover --candidate node2', 'node2 need not be synchronous'),
       run(async (args) =>
-        (await import('./handover/failover.ts')).failover(
+        (await import('./handover/handover.ts')).failover(
           { ...handoverOf(args), primaryStopped: args.primaryStopped },
           terminal,
         ),

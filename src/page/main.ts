@@ -2,8 +2,15 @@
 
 import { offerActions } from './actions.ts';
 import { morphChildren } from './morph.ts';
-import { offerCopies } from './copies.ts';
-import { localize } from './times.ts';
+
+const clock = new Intl.DateTimeFormat(undefined, {
+  hour: '2-digit',
+  minute: '2-digit',
+  second: '2-digit',
+  hourCycle: 'h23',
+});
+const day = new Intl.DateTimeFormat(undefined, { weekday: 'short', day: 'numeric', month: 'short' });
+const whole = new Intl.DateTimeFormat(undefined, { dateStyle: 'full', timeStyle: 'long' });
 
 /** The agent says every 5 s that it is alive. */
 const silentMs = 12_000;
@@ -75,3 +82,35 @@ offerActions();
 document.addEventListener('visibilitychange', followVisibility);
 followVisibility();
 setInterval(sayStanding, 1_000);
+
+/** Lets the buttons beside commands copy them. */
+function offerCopies(): void {
+  document.addEventListener('click', ({ target }) => {
+    if (!(target instanceof HTMLButtonElement) || !target.classList.contains('copy')) return;
+    const command = target.previousElementSibling;
+    if (command === null) return;
+    void copy(command).then((isCopied) => {
+      target.textContent = isCopied ? 'copied' : 'press Ctrl+C';
+      setTimeout(() => (target.textContent = 'copy'), 2_000);
+    });
+  });
+}
+
+/** Browsers have a clipboard for pages over HTTPS only; elsewhere the command is selected at least. */
+async function copy(command: Element): Promise<boolean> {
+  getSelection()?.selectAllChildren(command);
+  if (!isSecureContext) return false;
+  await navigator.clipboard.writeText(command.textContent);
+  return true;
+}
+
+/** Shows every moment by the reader's clock: today's as `02:14:05`, older ones with their day. */
+function localize(within: ParentNode): void {
+  const today = day.format(new Date());
+  for (const element of within.querySelectorAll('time')) {
+    const date = new Date(element.dateTime);
+    const on = day.format(date);
+    element.textContent = on === today ? clock.format(date) : `${on}, ${clock.format(date)}`;
+    element.title = whole.format(date);
+  }
+}

@@ -158,11 +158,6 @@ export function sharesNetwork(pid: number): boolean {
   return targetOf(`/proc/${pid}/ns/net`) === targetOf('/proc/self/ns/net');
 }
 
-/** Processes of such programs that work in that directory, as a server and each of its processes does. */
-export function processesIn(directory: string, program: RegExp): readonly ProcessIdentity[] {
-  return processesNamed(program).filter(({ pid }) => workingDirectoryOf(pid) === directory);
-}
-
 /** Processes of these programs whose command line, arguments separated by spaces, is as wanted. */
 export function processesOf(
   programs: ReadonlySet<string>,

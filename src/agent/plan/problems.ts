@@ -1,7 +1,7 @@
 import { memberSlotIn } from '../../cluster/names.ts';
 import { newerKeysIn } from '../../cluster/newer-keys.ts';
 import { provenPrimaries, whichToStop } from '../../cluster/split.ts';
-import type { ClusterKeys, Key } from '../../domain/cluster.ts';
+import { type ClusterKeys, type Key, leaderName } from '../../domain/cluster.ts';
 import type { Advice } from '../../domain/hints/hint.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -53,7 +53,6 @@ import { healthProblems } from './health-problems.ts';
 import { patroniProblems } from './patroni-problems.ts';
 import { refusalProblems } from './refusal-problems.ts';
 import { replicationProblems } from './replication-problems.ts';
-import { reportedProblems } from './reported-problems.ts';
 import { streamProblems } from './stream-problems.ts';
 
 /** Everything that is wrong and that an operator can fix, each with the command or setting that fixes it (S7). */
@@ -339,4 +338,17 @@ function idleSlotProblems(view: View, look: ServerLook): Problem[] {
       what: `the unused physical slot ${slot.name} holds xid ${slot.catalogXmin ?? slot.xmin ?? '?'}; VACUUM on the primary cannot remove newer dead rows`,
       fix: hints.idle_slot_xmin(siteOf(view), slot.name),
     }));
+}
+
+/**
+ * The problems that watchers have reported, without those that are over. A watcher withdraws a problem when its next attempt
+ * succeeds, but makes that attempt only while the server is in a certain state.
+ */
+function reportedProblems({ reported, local, consul: { keys } }: View): readonly Problem[] {
+  const look = freshLook(local);
+  const isOver = ({ code, subject }: Problem): boolean =>
+    (code === 'leader_host_failed' && (keys === null || subject !== leaderName(keys))) ||
+    (code === 'data_directory_unreadable' && look !== null) ||
+    (code === 'timeline_history_unreadable' && look?.role === 'standby');
+  return [...reported.values()].filter((problem) => !isOver(problem));
 }

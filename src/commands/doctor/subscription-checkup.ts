@@ -1,13 +1,22 @@
+import * as z from 'zod';
 import { describeError } from '../../base/errors.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { step } from '../../domain/hints/steps.ts';
 import { connect } from '../../postgres/connection/client.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
+import { oneRow, type Statement } from '../../postgres/connection/statement.ts';
 import { configOf } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import type { Finding } from './checkup.ts';
-import { type SubscriptionCommits, subscriptionCommits } from './postgres/subscription-commits.ts';
+
+const row = z.object({
+  /** Whether this server has `synchronous_standby_names`. */
+  waitsForStandbys: z.boolean(),
+  subscriptions: z.array(z.object({ name: z.string(), database: z.string(), synchronousCommit: z.string() })),
+});
+
+type SubscriptionCommits = Readonly<z.infer<typeof row>>;
 
 const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 5_000 };
 /** The values of `synchronous_commit` that wait for no standby. The catalog keeps them as they were typed. */
@@ -52,4 +61,19 @@ export function commitFindings(
         'publisher before a synchronous standby has them; a failover can lose those rows',
       fix: step.synchronizeSubscription(name, database),
     }));
+}
+
+/** How the subscriptions of all databases commit. Before PostgreSQL 14 this needs a superuser. */
+function subscriptionCommits(): Statement<SubscriptionCommits> {
+  return {
+    verb: 'read synchronous_commit of subscriptions',
+    text: `
+SELECT pg_catalog.current_setting('synchronous_standby_names') <> '' AS "waitsForStandbys",
+  coalesce(pg_catalog.json_agg(pg_catalog.json_build_object(
+    'name', pg_catalog.quote_ident(s.subname), 'database', d.datname, 'synchronousCommit', s.subsynccommit)
+    ORDER BY d.datname, s.subname), '[]') AS subscriptions
+FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_database AS d ON d.oid = s.subdbid`,
+    values: [],
+    read: oneRow(row),
+  };
 }

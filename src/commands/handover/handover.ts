@@ -14,20 +14,20 @@ import {
 import { isSyncStandby, standbysUnder } from '../../cluster/sync.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { encodeFailover } from '../../consul/codec/lead.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { FailoverRequest } from '../../domain/lead.ts';
 import { readTimestamp } from '../../domain/timestamp.ts';
-import { summarize } from '../status/cluster-summary.ts';
-import { withCluster, type ClusterReading } from '../cluster.ts';
-import { confirmed } from '../terminal/confirmation.ts';
-import { exitCodes, type ExitCode } from '../exit-code.ts';
-import { UsageError } from '../failure.ts';
-import { askForHandover, candidateTable, type HandoverAnswers } from './handover-questions.ts';
-import { listLines } from '../status/list.ts';
 import { scheduledTime } from '../arguments/scheduled-time.ts';
+import { type ClusterReading, withCluster } from '../cluster.ts';
+import { type ExitCode, exitCodes } from '../exit-code.ts';
+import { UsageError } from '../failure.ts';
+import { summarize } from '../status/cluster-summary.ts';
+import { listLines } from '../status/list.ts';
+import { confirmed } from '../terminal/confirmation.ts';
 import { tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+import { askForHandover, candidateTable, type HandoverAnswers } from './handover-questions.ts';
 
 export interface HandoverOptions extends AccessOptions, HandoverAnswers {
   /** Slots that are not ready on the candidate do not delay it. */
@@ -158,4 +158,17 @@ async function untilDone(
   })).catch(() => keys);
   for (const line of listLines(summarize(access.scope, settled, []), terminal)) terminal.out(line);
   return exitCodes.ok;
+}
+
+/** `slotkeeper failover`: the candidate takes over, even if nobody leads, in pause, or if the candidate is not synchronous. */
+export function failover(
+  options: Omit<HandoverOptions, 'leader' | 'site' | 'scheduled'>,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  return handOver('failover', { ...options, leader: null, site: null, scheduled: null }, terminal);
+}
+
+/** `slotkeeper switchover`: the leader hands over in order, now or at a given time; no acknowledged change is lost. */
+export function switchover(options: HandoverOptions, terminal: Terminal): Promise<ExitCode> {
+  return handOver('switchover', options, terminal);
 }

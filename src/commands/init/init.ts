@@ -5,22 +5,25 @@ import { shell } from '../../base/command.ts';
 import { describeError } from '../../base/errors.ts';
 import { listed } from '../../base/listed.ts';
 import { printable } from '../../base/printable.ts';
-import { decodeAgentConfig, type AgentConfig } from '../../config/agent.ts';
+import { type AgentConfig, decodeAgentConfig } from '../../config/agent.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
+import { leaderName } from '../../domain/cluster.ts';
+import { versionText } from '../../domain/version.ts';
 import { sslVariables } from '../../postgres/connection/ssl-options.ts';
 import { agentConfig } from '../agent.ts';
 import { defaultConfigFile } from '../arguments/default-file.ts';
+import type { Finding } from '../doctor/checkup.ts';
 import { diagnose, findingLines } from '../doctor/doctor.ts';
-import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { ConfigurationError, UsageError } from '../failure.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 import { answersFor, type InitOptions } from './answers.ts';
 import { configFileText, settingsFor } from './config-file.ts';
-import type { Finding } from '../doctor/checkup.ts';
-import type { Found, FoundServer } from './found.ts';
+import { type Found, type FoundServer, knownScope } from './found.ts';
 import { clustersIn, consulClient, consulOf, hostName, ownAddresses } from './host.ts';
 import { presentFile, refuseUnwritable, writeConfigFile } from './place.ts';
+import type { Manager } from './postgres/introduction.ts';
 import { consulAgain, droppedSettings, findServerAgain, previousConfig } from './previous.ts';
-import { summaryLines } from './summary.ts';
 import {
   askForToken,
   isWriteDenied,
@@ -30,7 +33,14 @@ import {
   tokenIn,
   tokenInstructions,
 } from './token.ts';
-import type { Terminal } from '../terminal/terminal.ts';
+
+const managerWords: Readonly<Record<Manager, string>> = {
+  patroni: 'Patroni manages this cluster. slotkeeper manages only its logical slots.',
+  repmgr: 'repmgr manages this cluster. slotkeeper follows whichever server it promotes.',
+  pg_auto_failover: 'pg_auto_failover manages this cluster. slotkeeper follows whichever server it promotes.',
+};
+
+const noCluster = { leader: null } as Parameters<typeof leaderName>[0];
 
 /**
  * `slotkeeper init`: writes the agent's configuration file from what the running server and Consul report, and asks a
@@ -209,4 +219,31 @@ function startCommand({ postgresql }: AgentConfig, configFile: string): string {
   const isRoot = process.geteuid?.() === 0;
   const user = postgresql.address.host.startsWith('/') && isRoot ? `runuser -u postgres -- ` : '';
   return `${user}${shell`slotkeeper agent ${configFile}`.text}`;
+}
+
+/** What was found on this host, for a person to compare with what he knows. */
+export function summaryLines(found: Found): readonly string[] {
+  const { says, socketFolder } = found.server;
+  const { upstream, standbys, manager } = says;
+  const through = (slot: string | null): string => (slot === null ? 'without a slot' : `through the slot ${slot}`);
+  const place = socketFolder === null ? `port ${says.port}` : `${socketFolder}, port ${says.port}`;
+  const scope = knownScope(found);
+  const leader = scope === null ? null : leaderName(found.clusters.get(scope) ?? noCluster);
+  return [
+    `PostgreSQL ${versionText(says.versionNum)}, a ${says.role}, at ${place}`,
+    `  data:          ${says.dataDir}`,
+    ...(says.configFile.startsWith(`${says.dataDir}/`) ? [] : [`  configuration: ${says.configFile}`]),
+    ...(upstream === null ? [] : [`  streams from ${upstream.host}:${upstream.port} ${through(upstream.slot)}`]),
+    ...standbys.map(({ name, address, slot }) => {
+      const host = address ?? 'this host';
+      return `  ${isGiven(name) ? `${name} (${host})` : host} streams from it ${through(slot)}`;
+    }),
+    ...(manager === null ? [] : [managerWords[manager]]),
+    ...(scope === null ? [] : [`Found the cluster in Consul: ${scope}${leader === null ? '' : `, leader ${leader}`}`]),
+  ];
+}
+
+/** Whether somebody has named that standby. Otherwise the name is that of the program, or the default of Debian's packages. */
+function isGiven(name: string): boolean {
+  return name !== 'walreceiver' && !/^\d+\//.test(name);
 }

@@ -1,17 +1,18 @@
 import { shell } from '../../base/command.ts';
+import { describeError } from '../../base/errors.ts';
 import { refuseNewerKeys } from '../../cluster/newer-keys.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { decodeKeys } from '../../consul/codec.ts';
 import { scopeKeys } from '../../consul/keys.ts';
-import { hasPatroni, leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { sessionNodeNames, sessionNodePrefix } from '../../consul/policy.ts';
+import { type ClusterKeys, hasPatroni, leaderName } from '../../domain/cluster.ts';
+import { type ClusterReading, noKeysText, withCluster } from '../cluster.ts';
+import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { summarize } from '../status/cluster-summary.ts';
-import { noKeysText, withCluster, type ClusterReading } from '../cluster.ts';
-import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { listLines } from '../status/list.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { leavingSteps } from './leaving-steps.ts';
-import { removeFromCatalog } from './remove-catalog.ts';
 
 /** What patronictl wants to be typed, too. */
 const aware = 'Yes I am aware';
@@ -136,4 +137,33 @@ async function answersFrom(terminal: Terminal): Promise<NonNullable<Terminal['as
     terminal.out(question);
     return Promise.resolve(answers.shift() ?? '');
   };
+}
+
+/**
+ * Removes the session nodes of a cluster without agents, and its checks. Only the Consul agent that has a check can remove it, so
+ * the result has a command for each member whose check may be on another host.
+ */
+async function removeFromCatalog(
+  { access: { scope }, consul }: ClusterReading,
+  members: readonly string[],
+  { err, stop }: Pick<Terminal, 'err' | 'stop'>,
+): Promise<readonly string[]> {
+  const checks = new Map(members.map((name) => [`${scope}-slots/${name}`, name]));
+  const former = members.map((name) => sessionNodeNames(scope, name).formerName);
+  try {
+    for (const node of await consul.nodeNames(stop)) {
+      // A former name can also be that of another scope's member, whose agent would lose its session.
+      const isOurs =
+        node.startsWith(sessionNodePrefix(scope)) || (former.includes(node) && !(await consul.hasSessions(node, stop)));
+      if (isOurs) await consul.deregisterNode(node, stop);
+    }
+    for (const { id } of await consul.localServices(stop)) {
+      if (!checks.has(id)) continue;
+      await consul.deregisterService(id, stop);
+      checks.delete(id);
+    }
+  } catch (error) {
+    err(`slotkeeper: warning: nodes or checks may remain in Consul's catalog: ${describeError(error)}`);
+  }
+  return [...checks].map(([id, name]) => `${shell`consul services deregister -id ${id}`.text}  # on ${name}`);
 }

@@ -4,14 +4,14 @@ import { candidatesFor, whyNot } from '../../cluster/candidates.ts';
 import { configIn } from '../../cluster/config.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
+import { isUnready } from '../../domain/slot.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import type { ClusterReading } from '../cluster.ts';
-import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { type ExitCode, exitCodes } from '../exit-code.ts';
 import type { ChosenMember } from '../members/members.ts';
-import { pendingLimits, type RestartStep } from './restart-order.ts';
-import { notBackBecause } from './restart-readiness.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+import { pendingLimits, type RestartStep } from './restart-order.ts';
 
 export interface RestartSequence {
   readonly reading: ClusterReading;
@@ -157,4 +157,23 @@ async function statusOf(
   const parsed = status.safeParse(reply.status === 200 ? JSON.parse(reply.text) : null);
   if (!parsed.success) throw new Error(`${name} does not report a running server (status code ${reply.status})`);
   return parsed.data;
+}
+
+/**
+ * What a standby still lacks after it, or its upstream, was restarted; null = it is back in service. `before`: the keys
+ * from before that restart. A slot that was not ready then is not waited for.
+ */
+export function notBackBecause(name: string, before: ClusterKeys, now: ClusterKeys): string | null {
+  const [was, key] = [before.members.get(name), now.members.get(name)];
+  if (key?.session == null || key.value === null) return `the agent of ${name} is not running`;
+  const { state, role, replicationState, tags, extras, slots } = key.value;
+  if (state !== 'running') return `${name} is ${state}`;
+  if (role !== 'replica') return `${name} is not a standby`;
+  if (tags.nostream || leaderName(now) === null) return null;
+  const since = extras?.receivesSinceMs ?? null;
+  const isStale = since === null ? key.modifyIndex === was?.modifyIndex : since === was?.value?.extras?.receivesSinceMs;
+  if (replicationState !== 'streaming' || isStale) return `${name} is not streaming`;
+  const unreadyBefore = [...(was?.value?.slots.values() ?? [])].filter(isUnready).map(({ slot }) => slot);
+  const unready = [...slots.values()].filter((one) => isUnready(one) && !unreadyBefore.includes(one.slot));
+  return unready.length === 0 ? null : `slots are not ready on ${name}: ${unready.map(({ slot }) => slot).join(', ')}`;
 }

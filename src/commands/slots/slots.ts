@@ -1,4 +1,6 @@
 import { shell } from '../../base/command.ts';
+import { sizeText } from '../../base/size.ts';
+import { type Consumer, consumersIn, isNearInvalidation } from '../../cluster/consumers.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import { lostTableSyncs } from '../../cluster/table-syncs.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
@@ -7,23 +9,21 @@ import type { ClusterKeys } from '../../domain/cluster.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Method } from '../../domain/slot.ts';
 import { NewerFormatError } from '../../domain/stored-format.ts';
-import { consumersIn } from '../../cluster/consumers.ts';
-import { consumerToJson } from '../../report/summaries/consumers.ts';
+import { clientText, consumerToJson, invalidationText } from '../../report/summaries/consumers.ts';
 import { describeDrill, drillToJson } from '../../report/summaries/drills.ts';
-import { describeGate, slotsUnknownBecause, templateRows, type TemplateRow } from '../../report/summaries/explain.ts';
+import { describeGate, slotsUnknownBecause, type TemplateRow, templateRows } from '../../report/summaries/explain.ts';
 import { gateToJson, historyToJson, lostToJson, templateToJson } from '../../report/summaries/slots-json.ts';
-import { noKeysText, warnIfNoKeys, withCluster } from '../cluster.ts';
 import type { Format } from '../arguments/display-options.ts';
-import { exitCodes, type ExitCode } from '../exit-code.ts';
+import { noKeysText, warnIfNoKeys, withCluster } from '../cluster.ts';
+import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { problemLines } from '../failure.ts';
 import { toJson } from '../terminal/json.ts';
-import { consumerLines } from './consumer-lines.ts';
-import { describeRange, slotHistoryLines, slotHistoryTable } from './slot-history.ts';
-import { slotRows, verdictColours, type SlotRow } from './slot-rows.ts';
 import { formatted } from '../terminal/table-format.ts';
-import { type Fitting, left, noteLines, right, type Table, tableLines } from '../terminal/table.ts';
+import { type Cell, type Fitting, left, noteLines, right, type Table, tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { watched } from '../terminal/watching.ts';
+import { describeRange, slotHistoryLines, slotHistoryTable } from './slot-history.ts';
+import { type SlotRow, slotRows, verdictColours } from './slot-rows.ts';
 
 /** `slotkeeper slots`: each slot on each member, or with `--history` what became of slots at promotions. */
 export function slots(
@@ -169,4 +169,33 @@ export function gateLines(keys: ClusterKeys, fitting: Fitting): readonly string[
 
 function wordsFor(verdict: SlotRow['verdict']): string {
   return verdict === 'primary' || verdict === 'unknown' ? verdict : verdictWords[verdict];
+}
+
+/** The table of consumers. It has the column for `max_slot_wal_keep_size` only where that limit is set. */
+export function consumerLines(consumers: readonly Consumer[], fitting: Fitting): readonly string[] {
+  if (consumers.length === 0) return [];
+  const isLimited = consumers.some(({ safeBytes }) => safeBytes !== null);
+  const columns = [left('Slot'), left('Connected'), left('Since (UTC)'), right('Lag'), left('Client')];
+  const rows = consumers.map((consumer): readonly Cell[] => [
+    consumer.slot,
+    consumer.isConnected ? { text: 'yes', colour: 'green' } : { text: 'no', colour: 'yellow' },
+    sinceText(consumer),
+    consumer.lagBytes === null ? '' : sizeText(consumer.lagBytes),
+    clientText(consumer),
+    ...(isLimited ? [invalidationCell(consumer)] : []),
+  ]);
+  return tableLines(
+    { title: 'Consumers', columns: isLimited ? [...columns, left('Invalidation')] : columns, rows },
+    fitting,
+  );
+}
+
+function sinceText({ sinceWallMs, isSinceExact }: Consumer): string {
+  const time = new Date(sinceWallMs).toISOString().slice(0, 19).replace('T', ' ');
+  return isSinceExact ? time : `${time} or earlier`;
+}
+
+function invalidationCell(consumer: Consumer): Cell {
+  const text = invalidationText(consumer) ?? '';
+  return isNearInvalidation(consumer) ? { text, colour: 'red' } : text;
 }

@@ -1,6 +1,7 @@
 import { concernText, healthWord } from '../../agent/plan/assessment-words.ts';
 import { assess } from '../../cluster/assessment.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { writeTimestamp } from '../../domain/timestamp.ts';
 import type { Format } from '../arguments/display-options.ts';
 import { warnIfNoKeys, withCluster } from '../cluster.ts';
@@ -11,10 +12,9 @@ import { formatted } from '../terminal/table-format.ts';
 import { type Fitting, noteLines, tableLines } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { watched } from '../terminal/watching.ts';
-import { type ClusterSummary, summarize } from './cluster-summary.ts';
+import { type ClusterSummary, type MemberSummary, summarize } from './cluster-summary.ts';
 import { changesIn, memberRecords, memberTable } from './member-rows.ts';
 import { repeatsLoss } from './repeats.ts';
-import { asTree } from './topology.ts';
 
 export interface ListOptions {
   readonly clusters: readonly AccessOptions[];
@@ -89,4 +89,35 @@ function laterIn({ scheduled_switchover, members }: ClusterSummary): readonly st
     ];
   });
   return [...switchover, ...restarts];
+}
+
+/**
+ * The members as a tree, with indented names: the leader, below it the members that stream from it, and so on. If a
+ * member does not publish its upstream, that is its tag `replicatefrom`, as in patronictl, or else the leader.
+ */
+export function asTree(members: readonly MemberSummary[], keys: ClusterKeys): readonly MemberSummary[] {
+  const leader = leaderName(keys);
+  const names = new Set(members.map(({ name }) => name));
+  const parentOf = (name: string): string | null => {
+    const member = keys.members.get(name)?.value ?? null;
+    const parent = member?.extras?.upstream ?? member?.tags.replicatefrom ?? null;
+    return parent !== null && parent !== name && names.has(parent) ? parent : leader;
+  };
+  const shown = new Set<string>();
+  const below = (parent: string | null, level: number): readonly MemberSummary[] =>
+    members
+      .filter(({ name }) => name !== leader && parentOf(name) === parent)
+      .flatMap((member) => withChildren(member, level));
+  const withChildren = (member: MemberSummary, level: number): readonly MemberSummary[] => {
+    if (shown.has(member.name)) return [];
+    shown.add(member.name);
+    const label = level === 0 ? member.name : `${'  '.repeat(level - 1)}+ ${member.name}`;
+    return [{ ...member, label }, ...below(member.name, level + 1)];
+  };
+  const tree = [
+    ...members.filter(({ name }) => name === leader).flatMap((member) => withChildren(member, 0)),
+    ...(leader === null ? below(null, 0) : []),
+  ];
+  // Members that claim to stream from each other are not in the tree.
+  return [...tree, ...members.flatMap((member) => withChildren(member, 0))];
 }

@@ -1,11 +1,12 @@
-import { realpath } from 'node:fs/promises';
+import { access, realpath } from 'node:fs/promises';
+import { join } from 'node:path';
 import { nullWhenMissing } from '../../postgres/files/durable-file.ts';
 import { readLockFile } from '../../postgres/files/lock-file.ts';
+import { isMarkedPrimary } from '../../postgres/files/recovery-signal.ts';
 import { findServer, isSingleUser } from '../../postgres/files/server-processes.ts';
 import { isSame, type ProcessIdentity, usageOf } from '../../process/process-table.ts';
 import type { Situation } from './decision.ts';
 import { type GuardRecord, readGuard } from './guard-file.ts';
-import { startsAsStandby } from './postmaster.ts';
 import { startersOn } from './starters.ts';
 import { within } from './timeout.ts';
 
@@ -55,4 +56,30 @@ function kindOf(
   const wasAlone = last?.server === 'alone' && isSame(last.postmaster, postmaster);
   if (postmaster !== null && (wasAlone || isSingleUser(postmaster))) return 'alone';
   return isStandby ? 'standby' : 'primary';
+}
+
+/** Whether a server that starts there is a standby, and so accepts no writes. */
+export async function startsAsStandby(root: string): Promise<boolean> {
+  const signs = ['standby.signal', 'recovery.signal', 'recovery.conf'];
+  const found = await Promise.all(
+    signs.map((name) =>
+      access(join(root, name)).then(
+        () => true,
+        () => false,
+      ),
+    ),
+  );
+  if (!found.includes(true)) return false;
+  // In this order, because the control file is right only after the server has started.
+  const isNew = await isStarting(root);
+  return isNew || !(await isMarkedPrimary(root).catch(() => true));
+}
+
+/**
+ * The agent marks a primary's data as a standby's only after the server accepts connections. So a server that is still
+ * starting on marked data was started by somebody else. It is a standby, although its control file does not say so yet.
+ */
+async function isStarting(root: string): Promise<boolean> {
+  const lock = await readLockFile(root).catch(() => null);
+  return lock !== null && ['', 'starting'].includes(lock.status);
 }

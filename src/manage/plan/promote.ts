@@ -2,6 +2,7 @@ import { syncLeaderIn } from '../../cluster/sync.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Term } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
+import { standbyMinimumLabels } from '../../domain/standby-minimums.ts';
 import { lastAdvances } from '../../slots/view/final-positions.ts';
 import { succeedsUnknownLeader } from '../../slots/view/lost-status.ts';
 import { beyondAtPromotion, extensionAtPromotion } from '../../slots/view/positions.ts';
@@ -10,11 +11,12 @@ import { freshLook, sessionId } from '../../turn/select.ts';
 import { leadingTerm } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
 import { boundBecause } from '../view/failsafe.ts';
-import { hasLeaseLeft } from '../view/write-guard.ts';
+import { replayReport } from '../view/replay.ts';
+import { hasLeaseLeft, mayWrite } from '../view/write-guard.ts';
 import { behindOffer } from './fitness.ts';
 import { newestTimeline } from './leader-timelines.ts';
-import { planReplayRestart } from './replay-restart.ts';
 import { canResume } from './resume.ts';
+import { wantedServerPlan } from './server-plan.ts';
 import { isSyncReady } from './sync-mode.ts';
 import { isListed } from './terms.ts';
 
@@ -82,4 +84,18 @@ export function termWaits(view: View, term: number): Reason | null {
 /** Why the lease does not allow to start a server that accepts writes; null = it does. */
 export function leaseWaits(view: View): Reason | null {
   return boundBecause(view) ?? (hasLeaseLeft(view) ? null : { code: 'lease_short' });
+}
+
+/**
+ * Restarts an elected standby whose remaining WAL may need higher settings than it runs with. PostgreSQL pauses replay at such a
+ * record, and shuts down if it is promoted. After a failed restart the promotion is tried anyway.
+ */
+function planReplayRestart(view: View, config: DynamicConfig): readonly Intent[] {
+  if (mayWrite(view) || replayReport(view).replay === undefined || view.failures.has('restart_server')) return [];
+  const settings = [...view.memory.lead.configured.pendingRestart]
+    .filter(([name, { from, to }]) => Object.hasOwn(standbyMinimumLabels, name) && Number(to) > Number(from))
+    .map(([name]) => name);
+  if (settings.length === 0) return [];
+  const why = { kind: 'pending_restart', settings } as const;
+  return [act({ kind: 'restart_server', plan: wantedServerPlan(view, config), term: null, why })];
 }

@@ -1,12 +1,14 @@
 import { unknownConfigReason } from '../../cluster/config.ts';
+import { leaderName } from '../../domain/cluster.ts';
 import { isTakenByAnother } from '../../slots/plan/leader-key.ts';
-import { hold, type Intent } from '../../turn/intent.ts';
-import { configOf } from '../../turn/select.ts';
+import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
+import { act, hold, type Intent } from '../../turn/intent.ts';
+import { configOf, freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { activeReinitialize } from '../view/requests.ts';
 import { planBrokenLeader } from './broken.ts';
-import { planComparison } from './comparison.ts';
 import { planFence, planLateStop } from './fence.ts';
+import { doubtOf, doubtOfLeader, foundAtLeader } from './history-relation.ts';
 import { planPendingWal } from './pending-wal.ts';
 import { planRemoteLine } from './remote-line.ts';
 import { planRemoteSlots } from './remote-slots.ts';
@@ -14,6 +16,7 @@ import { planReplacedPrimary } from './replaced-data.ts';
 import { planRequests } from './requests.ts';
 import { wantedServerPlan } from './server-plan.ts';
 import { serverStep } from './server-table.ts';
+import { leaderSource } from './source.ts';
 import { leadershipOf, serverStateOf } from './states.ts';
 import { planLeaderHistory } from './trimmed-history.ts';
 
@@ -50,4 +53,24 @@ export function planServer(view: View): readonly Intent[] {
     ...planComparison(view),
     ...planPendingWal(view),
   ];
+}
+
+/**
+ * Compares the data here with the leader's WAL. This happens before a server starts, if there is a doubt, and once per leader and
+ * run of a standby. Nothing else shows what happened to the data while no agent was running.
+ */
+export function planComparison(view: View): readonly Intent[] {
+  const { keys, contact } = view.consul;
+  if (keys === null || contact.kind !== 'good' || standbyClusterOf(view) !== null) return [];
+  const source = leaderName(keys) === view.self.name ? null : leaderSource(view);
+  if (source === null || foundAtLeader(view) !== null) return [];
+  const { disk, trouble } = view.local;
+  const look = freshLook(view.local);
+  const isDue =
+    look === null
+      ? trouble === 'not_running' &&
+        disk?.kind === 'cluster' &&
+        (doubtOf(view, disk) ?? doubtOfLeader(view, disk)) !== null
+      : look.role === 'standby';
+  return isDue ? [act({ kind: 'compare_wal', ...source })] : [];
 }

@@ -4,11 +4,11 @@ import { coalesced } from '../../credentials/coalesced.ts';
 import type { Credential } from '../../credentials/credential.ts';
 import type { CredentialFile } from '../../credentials/files.ts';
 import { literal, rotating, type Source } from '../../credentials/rotating.ts';
-import { tlsSource, type TlsMaterial } from '../../credentials/tls.ts';
-import { connect } from './client.ts';
+import { type TlsMaterial, tlsSource } from '../../credentials/tls.ts';
 import { dataDirectory, reloadPostmaster } from '../files/data-directory.ts';
 import type { Address, Credentials } from '../settings.ts';
-import { sslSettings } from './ssl-settings.ts';
+import { connect } from './client.ts';
+import type { Statement } from './statement.ts';
 
 export interface ServerCertificateOptions {
   readonly address: Address;
@@ -77,5 +77,19 @@ export function keepServerCertificate({
     }),
     // An agent that only observes need not have access to the server's files.
     state: () => (duty === 'reload' ? tls.state() : { ...tls.state(), errors: [] }),
+  };
+}
+
+/** The server's TLS settings that are not empty, by name. Those that the role may not see are missing. */
+function sslSettings(): Statement<ReadonlyMap<string, string>> {
+  return {
+    verb: 'read the TLS settings',
+    text: `
+SELECT name, CASE name WHEN 'ssl_passphrase_command' THEN 'set' ELSE setting END AS setting
+FROM pg_catalog.pg_settings
+WHERE name IN ('ssl', 'ssl_cert_file', 'ssl_key_file', 'ssl_ca_file', 'ssl_passphrase_command') AND setting <> ''`,
+    values: [],
+    read: (rows) =>
+      new Map((rows as readonly { name: string; setting: string }[]).map(({ name, setting }) => [name, setting])),
   };
 }

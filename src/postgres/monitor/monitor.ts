@@ -1,17 +1,21 @@
 import { stat } from 'node:fs/promises';
+import type { Socket } from 'node:net';
 import type { Fault } from '../../domain/health.ts';
 import { hiddenServerFix, hiddenServerText } from '../../domain/hidden-server.ts';
 import { bounded } from '../../process/bounded.ts';
-import type { ProcessIdentity } from '../../process/process-table.ts';
+import { type ProcessIdentity, usageOf } from '../../process/process-table.ts';
 import { type LockFile, readLockFile } from '../files/lock-file.ts';
-import type { ServerMonitor } from '../monitor-port.ts';
 import { findServer } from '../files/server-processes.ts';
+import type { ServerMonitor } from '../monitor-port.ts';
 import { isHeldByBarrier, resumeAbandoned } from '../promotion/suspension.ts';
-import type { LocalServerSettings } from '../settings.ts';
+import type { Address, LocalServerSettings } from '../settings.ts';
 import { type ActivitySample, hasWorked, hasWritten, sampleActivity } from './activity.ts';
-import { postmasterCheck } from './postmaster-check.ts';
+import { knock } from './ping.ts';
 import { probeServer } from './probe.ts';
 import { storageCheck } from './storage.ts';
+
+/** A postmaster that has not run for this many checks is given something to do. */
+const quietChecks = 4;
 
 const readMs = 300;
 
@@ -66,4 +70,34 @@ export function createMonitor(
 async function isAgentsOwnStall(sample: ActivitySample): Promise<boolean> {
   if ([...sample.values()].some(({ state }) => state === 'D')) return false;
   return (await bounded(readMs, stat('/proc/self'))).kind === 'pending';
+}
+
+/**
+ * Returns a check for a postmaster that is suspended, or that does not run although a connection is waiting. Established
+ * sessions do not notice either. An overloaded postmaster is runnable, so it never counts as hung.
+ */
+function postmasterCheck(address: Address): (postmaster: ProcessIdentity | null) => Fault | null {
+  let lastCounters = '';
+  let quiet = 0;
+  let waiting: Socket | null = null;
+  return (postmaster) => {
+    const usage = postmaster === null ? null : usageOf(postmaster.pid);
+    if (postmaster === null || usage === null) return null;
+    const counters = `${postmaster.pid} ${usage.sleeps} ${usage.cpuTicks}`;
+    const hasRun = counters !== lastCounters || usage.state === 'R';
+    lastCounters = counters;
+    quiet = hasRun ? 0 : quiet + 1;
+    if (hasRun) {
+      waiting?.destroy();
+      return null;
+    }
+    const name = `the postmaster (process ${postmaster.pid})`;
+    if (usage.state === 'T' || usage.state === 't') return { kind: 'hung', detail: `${name} is suspended` };
+    if (waiting?.destroyed === false && !waiting.connecting) return { kind: 'hung', detail: `${name} is blocked` };
+    if (quiet % quietChecks === 0) {
+      waiting?.destroy();
+      waiting = knock(address);
+    }
+    return null;
+  };
 }

@@ -1,18 +1,22 @@
-import type { Probe } from '../../domain/health.ts';
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Probe, WalSegment } from '../../domain/health.ts';
 import type { ServerTrouble } from '../../domain/server.ts';
 import { bounded } from '../../process/bounded.ts';
 import { canRun } from '../../process/process-table.ts';
 import { connect } from '../connection/client.ts';
-import { familyOf } from '../control/kill-server.ts';
-import { type LockFile, readLockFile } from '../files/lock-file.ts';
-import type { LookFailure, ServerMonitor } from '../monitor-port.ts';
-import { findServer, isPrivate, type ServerProcesses } from '../files/server-processes.ts';
-import type { LocalServerSettings } from '../settings.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
 import { serverError } from '../connection/trouble.ts';
+import { familyOf } from '../control/kill-server.ts';
+import { dataDirectory, walFileStart } from '../files/data-directory.ts';
+import { type LockFile, readLockFile } from '../files/lock-file.ts';
+import { findServer, isPrivate, type ServerProcesses } from '../files/server-processes.ts';
+import type { LookFailure, ServerMonitor } from '../monitor-port.ts';
+import type { LocalServerSettings } from '../settings.ts';
+import { ownWal } from '../wal/own-wal.ts';
+import { startIn } from '../wal/wal-pages.ts';
 import { readIdentity } from './identity.ts';
 import { ping, type PingAnswer } from './ping.ts';
-import { currentWalSegment } from './wal-segment.ts';
 
 type Access = Pick<LocalServerSettings, 'address' | 'credentials'>;
 
@@ -88,4 +92,20 @@ function troubleOf({ trouble }: LookFailure, { accepts, processes }: Probe, lock
 async function ifReadable<T>(read: Promise<T>): Promise<T | null> {
   const result = await bounded(readMs, read);
   return result.kind === 'done' ? result.value : null;
+}
+
+/**
+ * The last segment that the server has written to; null = there is none. Files for later segments are zeroed or recycled, so
+ * their headers do not match their names. Throws on I/O errors.
+ */
+async function currentWalSegment(root: string): Promise<WalSegment | null> {
+  const directory = dataDirectory(root);
+  const { wal } = directory;
+  let size: number | undefined;
+  for (const name of (await ownWal(directory)).names.toReversed()) {
+    size ??= (await stat(join(wal, name))).size;
+    const start = walFileStart(name, size);
+    if ((await startIn(join(wal, name))) === start) return { start, end: start + BigInt(size) };
+  }
+  return null;
 }

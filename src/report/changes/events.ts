@@ -1,8 +1,10 @@
 import type { Plan, Turn } from '../../agent/plan/plan.ts';
-import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { equal } from '../../base/equal.ts';
+import { type ClusterKeys, type GateReport, leaderName } from '../../domain/cluster.ts';
 import { isSameReason } from '../../domain/reason.ts';
 import { versionText } from '../../domain/version.ts';
 import { leadDeadlineMs } from '../../manage/view/write-guard.ts';
+import { gateReport } from '../../slots/plan/standby-gate.ts';
 import { saidHold } from '../../turn/intent.ts';
 import { freshLook, isPaused, isUnconfirmed } from '../../turn/select.ts';
 import { leadingTerm } from '../../turn/tenure.ts';
@@ -13,7 +15,6 @@ import { isSaidAgain, settledMs } from '../event/loudness.ts';
 import { causeOf } from '../words/attempts.ts';
 import { progressEvents } from '../words/operations.ts';
 import { configChanges } from './config-changes.ts';
-import { gateEventsBetween } from './gate-events.ts';
 import { leaderEvents } from './leadership-events.ts';
 import { slotEventsBetween } from './slot-events.ts';
 
@@ -186,4 +187,17 @@ function holdEvents(before: Plan | null, next: Plan): AgentEvent[] {
     ...held.map((hold): AgentEvent => ({ kind: 'held', ...saidHold(hold) })),
     ...released.map((subject): AgentEvent => ({ kind: 'released', subject })),
   ];
+}
+
+/** A change of the slots that consumers of this primary wait for. */
+function gateEventsBetween(before: View | null, next: View): AgentEvent[] {
+  if (before === null) return [];
+  const [was, is] = [gateReport(before), gateReport(next)];
+  const [from, to] = [slotsOf(was), slotsOf(is)];
+  return equal(from, to) ? [] : [{ kind: 'gate_changed', from, to, leftOut: is?.leftOut ?? new Map() }];
+}
+
+/** Null = there is no gate, or nothing that would enforce one. */
+function slotsOf(report: GateReport | null): readonly string[] | null {
+  return report === null || report.enforcedBy === null ? null : report.slots;
 }

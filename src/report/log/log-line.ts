@@ -1,7 +1,10 @@
+import strftime from 'strftime';
 import { printable } from '../../base/printable.ts';
 import type { LogRecord, Placeholder } from '../../config/log-pattern.ts';
 import type { LogOutput } from '../../config/sections/log.ts';
-import { logTime } from './log-time.ts';
+
+/** The C locale's forms, where the package has others. */
+const expansions: Readonly<Record<string, string>> = { '%c': '%a %b %e %T %Y', '%x': '%D', '%X': '%T' };
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -62,4 +65,21 @@ function converted(value: unknown, { conversion, precision }: Placeholder): stri
   if (conversion === 'f') return Number(value).toFixed(Math.min(precision ?? 6, 100));
   const digits = Math.trunc(Number(value)).toString('xX'.includes(conversion) ? 16 : 10);
   return (conversion === 'X' ? digits.toUpperCase() : digits).padStart(precision ?? 0, '0');
+}
+
+/** Local time in the format of `log.dateformat`. As in the C library, an unknown directive stays as it is. */
+function logTime(date: Date, format: string | undefined): string {
+  if (format === undefined) return strftime('%F %T,%L', date);
+  return format.replaceAll(/%[-_0]?[aAbBcCdDeFhHIjklmMnpPrRsStTuUwWxXyYzZ%]/g, (directive) =>
+    directive === '%Z' ? zoneName(date) : strftime(expansions[directive] ?? directive, date),
+  );
+}
+
+/** Each locale abbreviates only the zones of its own region. */
+function zoneName(date: Date): string {
+  for (const locale of ['en-US', 'en-GB', 'en-AU', 'en-IN', 'ja-JP']) {
+    const name = / ([A-Z]{3,5})$/.exec(date.toLocaleDateString(locale, { timeZoneName: 'short' }))?.[1];
+    if (name !== undefined) return name;
+  }
+  return strftime('%z', date);
 }

@@ -1,11 +1,38 @@
 import { Counter, Gauge, Registry } from 'prom-client';
 import type { Outcome } from '../../domain/action.ts';
-import { certificateMetrics } from './certificate-metrics.ts';
-import { patroniMetrics } from './patroni-metrics.ts';
-import { processMetrics } from './process-metrics.ts';
-import type { Metric, MetricSource } from './metric.ts';
-import { slotkeeperMetrics } from './slotkeeper-metrics.ts';
 import type { AnswerContext } from '../http/answer.ts';
+import { type Metric, type MetricSource, single } from './metric.ts';
+import { patroniMetrics } from './patroni-metrics.ts';
+import { slotkeeperMetrics } from './slotkeeper-metrics.ts';
+
+/** What the agent itself costs. */
+const processMetrics: readonly Metric[] = [
+  single('gauge', 'slotkeeper_process_resident_memory_bytes', 'Resident memory of the agent (RSS).', () =>
+    process.memoryUsage.rss(),
+  ),
+  single(
+    'gauge',
+    'slotkeeper_process_heap_bytes',
+    'JavaScript heap in use by the agent.',
+    () => process.memoryUsage().heapUsed,
+  ),
+  single('counter', 'slotkeeper_process_cpu_seconds_total', 'CPU time of the agent, user and system.', () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1_000_000;
+  }),
+  single('gauge', 'slotkeeper_process_uptime_seconds', 'Time since the agent was started.', () => process.uptime()),
+];
+
+const certificateMetrics: readonly Metric[] = [
+  {
+    name: 'slotkeeper_certificate_expiry_timestamp_seconds',
+    help: 'When each certificate in use expires, in seconds since 1970.',
+    type: 'gauge',
+    labels: ['setting'],
+    samples: ({ certificates }) =>
+      certificates.map(({ setting, notAfterMs }) => ({ labels: { setting }, value: notAfterMs / 1_000 })),
+  },
+];
 
 /** Counts how actions end; everything else on the page follows from the newest turn. */
 export interface OutcomeTally {

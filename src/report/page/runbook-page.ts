@@ -1,7 +1,19 @@
+import { symptoms } from '../../domain/runbook/symptoms.ts';
 import { runbookCodes } from '../manual/runbook.ts';
-import { html } from './html.ts';
+import { html, type Html, prose } from './html.ts';
 import { entryOn } from './runbook.ts';
-import { symptomIndex } from './symptom-index.ts';
+
+/** The runbook's index by symptom. Each code links to its entry on the same page. */
+const symptomIndex: Html = html`<nav aria-labelledby="by-symptom">
+  <h2 id="by-symptom">Index by symptom</h2>
+  ${symptoms.map(
+    ({ sign, check, codes }) =>
+      html`<p>
+        <strong>${prose(sign)}.</strong> Check first: ${prose(check)}.<br />
+        ${codes.map((code, at) => html`${at === 0 ? null : ', '}<a href="#${code}">${code}</a>`)}
+      </p>`,
+  )}
+</nav>`;
 
 /** The runbook for browsers. Alerts link to its entries, because a person who is woken by one does not have the documents at hand. */
 export const runbookPage = (): string =>

@@ -1,6 +1,8 @@
 import { grouped } from '../../base/grouped.ts';
 import { onceForEach, onceForInputs } from '../../base/once.ts';
+import { ofPresentCluster } from '../../cluster/upgrades.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import type { Unverified } from '../../domain/former-primary.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -15,8 +17,7 @@ import { gapsAfterDrops, historyWithDrops, vanishedSlots } from './drop-history.
 import { publicationGaps } from './publication-problems.ts';
 import { wantedLost } from './status.ts';
 import { tableSyncGaps } from './table-sync-status.ts';
-import { unseenPromotion } from './unseen-promotion.ts';
-import { otherSitePromotion, unverifiedAt, withReports } from './unverified.ts';
+import { finalPosition, otherSitePromotion, unverifiedAt, withReports } from './unverified.ts';
 import { hasUncheckedWindow, isInCheckedWindow, windowGaps } from './window-gaps.ts';
 
 /** How long the agent waits for the history file of a new timeline, which is read right after the first look. */
@@ -211,4 +212,27 @@ function unique(gaps: readonly Gap[]): readonly Gap[] {
 
 function isSameGap(a: Gap, b: Pick<Gap, 'slot' | 'from' | 'to'>): boolean {
   return a.slot === b.slot && a.from === b.from && a.to === b.to;
+}
+
+/**
+ * What to record about a timeline that began without an agent, by a restore or a promotion. Its consumers may have arrived
+ * unseen. Null = there is nothing to record.
+ */
+function unseenPromotion(view: View, look: ServerLook): Pick<SlotHistoryEntry, 'unverified' | 'writableFrom'> | null {
+  const { promotion, lastSlotHistory } = view.memory;
+  if (look.role !== 'primary' || look.timeline === 1 || promotion !== null) return null;
+  const recorded = ofPresentCluster(lastSlotHistory, view.consul.keys, view.nowWallMs);
+  if (recorded.some(({ timeline }) => timeline === look.timeline)) return null;
+  const unverified = slotsInDoubt(view, look);
+  return unverified === null || unverified.slots.length === 0 ? null : { unverified, ...writableAt(view, look, null) };
+}
+
+function slotsInDoubt(view: View, look: ServerLook): Unverified | null {
+  const { memory, local } = view;
+  if (look.skipWindow?.isRestore === true) return { timeline: look.timeline - 1, slots: look.skipWindow.slots };
+  const status = memory.arrivals?.formerStatus ?? memory.lastStatus;
+  if (status?.extras == null || status.extras.timeline >= look.timeline) return null;
+  const end = finalPosition(view, look, status);
+  if (end !== null && end <= (beginningOf(local, look) ?? 0n)) return null;
+  return { timeline: status.extras.timeline, slots: [...status.extras.logical.keys()] };
 }

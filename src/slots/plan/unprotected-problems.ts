@@ -1,9 +1,11 @@
+import { listed } from '../../base/listed.ts';
 import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { mostSlots } from '../../domain/slot-limit.ts';
 import type { View } from '../../turn/view.ts';
-import { protectionOf, unprotectedSlots } from '../view/unprotected.ts';
-import { limitProblems } from './limit-problems.ts';
+import { protectionOf, slotsOverLimit, unprotectedSlots } from '../view/unprotected.ts';
 
 /** Many consumers create their slot themselves, so no configuration tells the standbys to follow it. */
 export function unprotectedProblems(view: View, look: ServerLook): readonly Problem[] {
@@ -22,4 +24,18 @@ export function unprotectedProblems(view: View, look: ServerLook): readonly Prob
           : step.declareSlot(command, restarts),
     };
   });
+}
+
+/** One problem for all slots that are not followed because there are too many. */
+function limitProblems(view: View, look: ServerLook): readonly Problem[] {
+  const names = [...slotsOverLimit(view, look)];
+  if (names.length === 0) return [];
+  return [
+    {
+      code: 'too_many_slots',
+      severity: 'error',
+      what: `slotkeeper protects at most ${mostSlots} logical slots; the next failover loses ${listed(names, 'and', 5)}`,
+      fix: hints.too_many_slots,
+    },
+  ];
 }

@@ -22,11 +22,6 @@ const unknownSlot: LedgerSlot = {
   identity: null,
 };
 
-/** An empty ledger. */
-export function emptyLedger(member: string, systemIdentifier: string): Ledger {
-  return { member, systemIdentifier, slots: new Map(), feedbackSet: false, settingsSet: [] };
-}
-
 /** What is known about slots besides the look. */
 export interface KnownOfSlots {
   /** An action changed the slot after the look began, so the look says nothing about it. */

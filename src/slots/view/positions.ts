@@ -1,3 +1,4 @@
+import { boundOfSite } from '../../cluster/site-bound.ts';
 import { isDone, type Outcome } from '../../domain/action.ts';
 import type { Status } from '../../domain/cluster.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
@@ -12,7 +13,6 @@ import { leaseMs, longestLeaseMs } from '../../turn/tenure.ts';
 import type { Failure, Promotion, View } from '../../turn/view.ts';
 import { claimedPositions } from './arrivals.ts';
 import { isStatusLost, succeedsUnknownLeader } from './lost-status.ts';
-import { estimatedBeyond, requestedBeyond } from './site-bound.ts';
 import { ownSuccession, presentSuccession, readBefore, readBound, successionAt, successorsOf } from './successors.ts';
 import { furthestSkip, skipLimitedBecause, slotsLostBySkip, withinFreeSpace } from './wal-limit.ts';
 
@@ -206,4 +206,16 @@ export function positionsAfterOutcome(view: View, outcome: Extract<Outcome, { ki
 /** The slots whose consumers have certainly read more than the promoted server had, with their positions. */
 export function readBeyond({ before }: Promotion, end: Lsn | null = before.reached): ReadonlyMap<string, Lsn> {
   return new Map([...before.published].filter(([, position]) => end !== null && position > end));
+}
+
+/** How far consumers of the other site may have read by now; null = this cluster does not follow that site's slots. */
+export function estimatedBeyond({ memory, nowWallMs }: View): Lsn | null {
+  const status = memory.lastStatus;
+  return status === null ? null : boundOfSite(status, nowWallMs, memory.lead.data.remoteSlots?.atWallMs);
+}
+
+/** The position of `promote-cluster --beyond`. It applies until the promoted server has published its own timeline. */
+function requestedBeyond({ consul, memory }: View): Lsn | null {
+  const request = consul.keys?.slotRequests?.value?.beyond;
+  return request !== undefined && request.timeline === memory.lastStatus?.extras?.timeline ? request.lsn : null;
 }

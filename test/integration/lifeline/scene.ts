@@ -5,7 +5,7 @@ import { memberKey, type ScopeKeys } from '../../../src/consul/keys.ts';
 import { guardPath, type GuardRecord } from '../../../src/manage/lifeline/guard-file.ts';
 import type { LifelineSettings } from '../../../src/manage/lifeline/lifeline.ts';
 import { machineMs } from '../../../src/manage/lifeline/message.ts';
-import { processesIn } from '../../../src/process/process-table.ts';
+import { processesNamed, workingDirectoryOf } from '../../../src/process/process-table.ts';
 import type { ConsulAgent } from '../../sandbox/consul-server.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import type { Sandbox, SandboxProcess } from '../../sandbox/processes.ts';
@@ -119,7 +119,9 @@ export async function killLifeline(server: PostgresServer): Promise<void> {
 /** Resolves to the machine's milliseconds when no process of the server is left. */
 export async function untilStopped(server: PostgresServer): Promise<number> {
   await eventually(
-    async () => processesIn(server.dataDir, /postgres/).length === 0 && (await server.postmasterPid()) === undefined,
+    async () =>
+      !processesNamed(/postgres/).some(({ pid }) => workingDirectoryOf(pid) === server.dataDir) &&
+      (await server.postmasterPid()) === undefined,
     { what: `${server.name} to be stopped`, intervalMs: 5 },
   );
   return machineMs();

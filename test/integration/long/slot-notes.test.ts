@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { restorePointsIn } from '../../../src/commands/backup/postgres/wal-restore-points.ts';
+import { restorePointsIn } from '../../../src/commands/backup/postgres/last-note.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { lastText } from '../../../src/slots/postgres/backup/restore-points.ts';

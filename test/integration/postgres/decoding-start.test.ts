@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LogicalSlot } from '../../../src/domain/slot.ts';
+import { emptyLedger } from '../../../src/postgres/files/ledger.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
-import { emptyLedger, ledgerAfterLook } from '../../../src/slots/view/ledger.ts';
+import { ledgerAfterLook } from '../../../src/slots/view/ledger.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { nothingKnown } from '../../support/nothing-known.ts';
@@ -106,7 +107,11 @@ describe.each(await eachPostgres())('slots without a snapshot, PostgreSQL $versi
       { name: 'busy', snapshot: 'none' },
     ]);
     const look = await below.look(never);
-    const ledger = ledgerAfterLook(emptyLedger('two', look.systemIdentifier), look, nothingKnown);
+    const ledger = ledgerAfterLook(
+      emptyLedger({ member: 'two', systemIdentifier: look.systemIdentifier }),
+      look,
+      nothingKnown,
+    );
     expect(ledger?.slots.get('quiet')?.decodable).toBe(true);
     expect(ledger?.slots.get('busy')?.decodable).toBe(false);
   });

@@ -1,8 +1,9 @@
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseLsn } from '../../../src/domain/lsn.ts';
+import { emptyLedger } from '../../../src/postgres/files/ledger.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
-import { emptyLedger, ledgerAfterLook } from '../../../src/slots/view/ledger.ts';
+import { ledgerAfterLook } from '../../../src/slots/view/ledger.ts';
 import { nativeSince } from '../../../src/slots/view/method.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
@@ -108,7 +109,11 @@ describe.each(await eachPostgresSince(nativeSince))(
       await below.syncSlots(never);
       const look = await below.look(never);
       expect(logicalSlot(look.slots, 's')).toMatchObject({ synced: true, temporary: false, snapshotOnDisk: false });
-      const ledger = ledgerAfterLook(emptyLedger('two', look.systemIdentifier), look, nothingKnown);
+      const ledger = ledgerAfterLook(
+        emptyLedger({ member: 'two', systemIdentifier: look.systemIdentifier }),
+        look,
+        nothingKnown,
+      );
       expect(ledger?.slots.get('s')?.decodable).toBe(false);
 
       await commit(victim);

@@ -1,8 +1,7 @@
 import { ownCandidacy } from '../../../src/manage/plan/race.ts';
-import { beyondAtPromotion } from '../../../src/slots/view/positions.ts';
+import { beyondAtPromotion, estimatedBeyond } from '../../../src/slots/view/positions.ts';
 import { isReadDue, unreadBecause } from '../../../src/slots/view/reads.ts';
 import { toldRemoteSlots } from '../../../src/slots/view/remote-slots.ts';
-import { estimatedBeyond } from '../../../src/slots/view/site-bound.ts';
 import { isStalled, needsSecondAdvance } from '../../../src/slots/view/stalled.ts';
 import { verdictsOf } from '../../../src/slots/view/verdict.ts';
 import { replace } from '../breakable.ts';

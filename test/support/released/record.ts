@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
-import { restorePointsIn } from '../../../src/commands/backup/postgres/wal-restore-points.ts';
+import { restorePointsIn } from '../../../src/commands/backup/postgres/last-note.ts';
 import type * as StatusCodec from '../../../src/consul/codec/status.ts';
 import { dataDirectory, ownershipOf, walFilesIn, walFileStart } from '../../../src/postgres/files/data-directory.ts';
 import { bootId } from '../../../src/process/process-table.ts';

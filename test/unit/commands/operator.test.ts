@@ -3,8 +3,7 @@ import { scheduledTime } from '../../../src/commands/arguments/scheduled-time.ts
 import { UsageError } from '../../../src/commands/failure.ts';
 import { chooseMembers, roleWords } from '../../../src/commands/members/members.ts';
 import { summarize } from '../../../src/commands/status/cluster-summary.ts';
-import { listLines } from '../../../src/commands/status/list.ts';
-import { asTree } from '../../../src/commands/status/topology.ts';
+import { asTree, listLines } from '../../../src/commands/status/list.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import { tagsFrom } from '../../../src/domain/tags.ts';

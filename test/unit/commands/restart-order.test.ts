@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { restartOrder, restartWarning } from '../../../src/commands/restart/restart-order.ts';
-import { notBackBecause } from '../../../src/commands/restart/restart-readiness.ts';
+import { notBackBecause } from '../../../src/commands/restart/restart-sequence.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { aKey, aMember, because, someKeys } from '../../support/turns.ts';
 

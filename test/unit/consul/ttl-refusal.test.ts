@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
-import { toTtlRefusal } from '../../../src/consul/failure.ts';
+import { durationSeconds, toTtlRefusal, ttlBounds } from '../../../src/consul/failure.ts';
 import { ConsulError, TtlRefusedError } from '../../../src/consul/port.ts';
-import { durationSeconds, ttlBounds } from '../../../src/consul/ttl-refusal.ts';
 
 const words = "Invalid Session TTL '3000000000', must be between [10s=24h0m0s]";
 

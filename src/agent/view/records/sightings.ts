@@ -4,10 +4,9 @@ import type { ChangeCause, Tenure } from '../../../domain/records.ts';
 import type { ServerLook } from '../../../domain/server.ts';
 import { closedBecause } from '../../../slots/view/positions.ts';
 import { freshLook, holdsLeader } from '../../../turn/select.ts';
-import { leadingTerm } from '../../../turn/tenure.ts';
+import { leadingTerm, usualLeaseMs } from '../../../turn/tenure.ts';
 import type { View } from '../../../turn/view.ts';
 import { type LifeSigns, type Outage, outageAfter, seemsToServe, type SeenLeader } from './outage.ts';
-import { ownCause } from './own-account.ts';
 
 export type TenureId = Pick<Tenure, 'leader' | 'systemIdentifier' | 'timeline'>;
 
@@ -137,4 +136,25 @@ function withAccount({ own, leader, outage, view: before }: Witness, view: View)
   if (own?.endedBy !== null || leader?.name !== view.self.name || before === null) return own;
   const endedBy = outage?.asked?.isFirst === true ? 'unknown' : ownCause(before, view, leader.term);
   return endedBy === null ? own : { ...own, endedBy };
+}
+
+/**
+ * Why this member's server stopped serving in `term`, by what only its own agent sees. Null = nothing shows it yet; `unknown` =
+ * nothing will. `before`: the previous view.
+ */
+function ownCause(before: View, view: View, term: number): ChangeCause | null {
+  const { disk, trouble, health } = view.local;
+  if (view.self.ha !== 'manage') {
+    if (trouble === 'not_running' || health.probe?.processes === 'orphans') return 'server_down';
+    return trouble === 'stopping' ? 'server_stopped' : null;
+  }
+  const { deposed, gaveUp } = view.memory.lead;
+  if (gaveUp?.term === term) return 'server_fault';
+  if (deposed?.term === term && deposed.why !== 'released') {
+    // An agent that was suspended loses its lease although Consul was reachable.
+    const wasSuspended = view.nowMs - before.nowMs >= usualLeaseMs(view) / 2;
+    return deposed.why === 'key' || wasSuspended ? 'unknown' : 'consul_lost';
+  }
+  if (disk?.kind !== 'cluster') return null;
+  return disk.control.state === 'shut down' ? 'server_stopped' : 'server_crash';
 }

@@ -1,6 +1,7 @@
 import process from 'node:process';
 import type { Turn } from '../../../agent/plan/plan.ts';
 import { describeError } from '../../../base/errors.ts';
+import { listed } from '../../../base/listed.ts';
 import { redact } from '../../../base/redact.ts';
 import { effectiveCommands } from '../../../cluster/commands.ts';
 import { type AgentConfig, loadAgentConfig } from '../../../config/agent.ts';
@@ -8,10 +9,11 @@ import { valueAt } from '../../../config/field.ts';
 import { createConsulClient } from '../../../consul/client.ts';
 import { parseConfigDocument } from '../../../domain/config-document.ts';
 import type { DynamicConfig } from '../../../domain/config.ts';
+import { step } from '../../../domain/hints/steps.ts';
 import type { Problem } from '../../../domain/problem.ts';
 import type { CallbackCommands } from '../../../domain/server-commands.ts';
 import { clusterPostgresOf } from '../../../manage/plan/cluster-postgres.ts';
-import { wantedServerPlan } from '../../../manage/plan/server-plan.ts';
+import { hasDefault, wantedServerPlan } from '../../../manage/plan/server-plan.ts';
 import { workOn } from '../../../manage/postgres/conf/work-on.ts';
 import { type ConfPreview, previewConf } from '../../../manage/postgres/data/conf-preview.ts';
 import { excludedBecause } from '../../../slots/view/exclusion.ts';
@@ -22,7 +24,6 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { programVersion } from '../../version.ts';
 import { patroniKeys } from '../beside-patroni.ts';
 import type { Finding } from '../checkup.ts';
-import { defaultFindings } from './defaults.ts';
 import { difference, type Difference } from './difference.ts';
 import { hookFindings } from './hook.ts';
 import { serverDifferences } from './server-differences.ts';
@@ -162,4 +163,28 @@ function callbackDifferences(callbacks: CallbackCommands): readonly Difference[]
 
 function obstacle(member: string, { what, fix }: Pick<Problem, 'what' | 'fix'>): Finding {
   return { member, subject: 'takeover', state: 'warning', found: what, fix };
+}
+
+/** The values of a hand-made server that defaults would replace. `configured`: the parameters of the cluster configuration. */
+function defaultFindings(
+  member: string,
+  changes: ConfPreview['settings'],
+  configured: Readonly<Record<string, string>>,
+): readonly Finding[] {
+  const lost = changes.flatMap(({ name, from, to }) =>
+    // PostgreSQL keeps no WAL by default, so the default only adds to that.
+    from === null || !hasDefault(name) || Object.hasOwn(configured, name) || (name === 'wal_keep_size' && from === '0')
+      ? []
+      : [{ name, from, to }],
+  );
+  if (lost.length === 0) return [];
+  return [
+    {
+      member,
+      subject: 'takeover',
+      state: 'warning',
+      found: `defaults would replace ${listed(lost.map(({ name, from, to }) => `${name} (${from} -> ${to})`))}`,
+      fix: step.configureManaged(lost.map(({ name, from }) => [`postgresql.parameters.${name}`, from])),
+    },
+  ];
 }

@@ -1,13 +1,14 @@
 import { join } from 'node:path';
+import { sizeText } from '../../../base/size.ts';
 import { isFailed, type SlotDrill } from '../../../domain/drill.ts';
 import { isNeededFrom } from '../../../domain/unreadable-file.ts';
 import { dataDirectory } from '../../../postgres/files/data-directory.ts';
+import { freeBytesAt, sparedBytes } from '../../../postgres/files/free-space.ts';
 import { newestUnreadable } from '../../../postgres/files/unreadable-files.ts';
 import { allocatedBytes } from './data-files.ts';
-import { withDiskGuard } from './disk-guard.ts';
 import { type DrilledSlot, slotPositions } from './drill-facts.ts';
 import { flawOf, notChecked, notUsable, notUsableNow, replaceCopy } from './findings.ts';
-import { asking, asLimit, DrillLimit, giveToServer, runAgain } from './limit.ts';
+import { asking, asLimit, DrillLimit, giveToServer, otherFolder, runAgain } from './limit.ts';
 import { openOriginal, type Original } from './original.ts';
 import { type Candidate, testSlots } from './promoted-slots.ts';
 import { connectTo, type DrillRequest, using } from './request.ts';
@@ -15,6 +16,8 @@ import { copyStandby, type Standby, type StandbyCopy } from './standby-copy.ts';
 import { commandOf, withThrowawayServer } from './throwaway-server.ts';
 import { twoPhaseDoubt } from './two-phase.ts';
 import { openWorkspace, type Workspace } from './workspace.ts';
+
+const checkEveryMs = 100;
 
 /** What the rehearsals of one drill have found so far. It outlasts an error. */
 export interface Findings {
@@ -159,4 +162,29 @@ async function promoteAndTest(
     },
     signal,
   );
+}
+
+/**
+ * Aborts `work` when the disk is about to fill. The estimate before the start cannot know how much of the hollow files replay
+ * fills, nor what others write meanwhile.
+ */
+async function withDiskGuard<T>(
+  folder: string,
+  work: (signal: AbortSignal) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  const full = new AbortController();
+  const why = `the drill was stopped because less than ${sizeText(sparedBytes)} was left in ${folder}`;
+  const check = (freeBytes: number): void => {
+    if (freeBytes < sparedBytes) full.abort(new DrillLimit(why, otherFolder));
+  };
+  const timer = setInterval(() => void freeBytesAt(folder).then(check, () => undefined), checkEveryMs);
+  try {
+    return await work(AbortSignal.any([signal, full.signal]));
+  } catch (error) {
+    full.signal.throwIfAborted();
+    throw error;
+  } finally {
+    clearInterval(timer);
+  }
 }

@@ -1,11 +1,14 @@
+import * as z from 'zod';
 import { type Measured, nothingMeasured } from '../../../domain/progress.ts';
 import { connect } from '../../../postgres/connection/client.ts';
+import { oneRow, type Statement } from '../../../postgres/connection/statement.ts';
 import type { ManagedContext, Measure } from '../../../postgres/control/managed-context.ts';
 import { type ProgramRun, runProgram } from '../../../postgres/control/program.ts';
 import type { Address } from '../../../postgres/settings.ts';
 import { backupBytes } from '../files/backup-size.ts';
 import { dataBytes } from '../files/data-size.ts';
-import { clusterSize } from '../sql/cluster-size.ts';
+
+const answer = oneRow(z.object({ bytes: z.string().transform(Number) }));
 
 export interface CopyMeter {
   readonly measureBy: (measure: Measure) => void;
@@ -98,4 +101,14 @@ async function sizeOf({ settings }: ManagedContext, source: Address, signal: Abo
   } finally {
     await connection.close();
   }
+}
+
+/** The size of all databases in bytes. */
+function clusterSize(): Statement<number> {
+  return {
+    verb: 'read the size of the databases',
+    text: 'SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::text AS bytes FROM pg_catalog.pg_database',
+    values: [],
+    read: (rows) => answer(rows).bytes,
+  };
 }

@@ -1,17 +1,18 @@
 import { shorten } from '../../../base/printable.ts';
 import type { ControlData, DiskState } from '../../../domain/disk.ts';
+import type { ConsumersOnDisk } from '../../../domain/former-primary.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { inEnglish, programFile, runProgram } from '../../../postgres/control/program.ts';
 import { parseControlData } from '../../../postgres/files/control-data.ts';
-import { namesIn } from '../../../postgres/files/data-directory.ts';
+import { type DataDirectory, namesIn } from '../../../postgres/files/data-directory.ts';
 import { contentsOf, fixedEntries } from '../../../postgres/files/data-entries.ts';
 import { dataIdOf } from '../../../postgres/files/data-id.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../../../postgres/files/recovery-signal.ts';
 import { historyOf } from '../../../postgres/wal/timeline-history.ts';
-import { walReach } from '../../../postgres/wal/written-end.ts';
+import { walReach, writtenEnd } from '../../../postgres/wal/written-end.ts';
+import { savedPositions } from '../../../slots/postgres/look/saved-positions.ts';
 import { readLastTerm } from '../files/term-file.ts';
 import { lastComplaint } from '../server/last-complaint.ts';
-import { consumersOnDisk } from './consumers-on-disk.ts';
 import { unfinishedWork } from './unfinished.ts';
 
 /** What the data directory contains. Throws when this cannot be determined, which must never be taken for an empty directory. */
@@ -63,4 +64,21 @@ export function controlText({ settings, place, user }: ManagedContext, signal: A
  */
 export function timelineOf(control: ControlData): number {
   return Math.max(control.timeline, control.minRecoveryEndTimeline ?? 0);
+}
+
+/**
+ * Reads what a rewind or a new copy destroys; null = the server has no logical slot. Whatever cannot be read stays unknown,
+ * because this must not keep a server from starting.
+ */
+async function consumersOnDisk(
+  directory: DataDirectory,
+  major: number,
+  control: ControlData,
+  timeline: number,
+): Promise<ConsumersOnDisk | null> {
+  const confirmed = await savedPositions(directory, major);
+  if (confirmed.size === 0) return null;
+  const end =
+    control.state === 'shut down' ? control.checkpointLsn : await writtenEnd(directory.wal, timeline).catch(() => null);
+  return { end, confirmed };
 }

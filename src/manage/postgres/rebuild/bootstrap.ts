@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { ServerPlan } from '../../../domain/managed.ts';
 import { storedFiles } from '../../../domain/stored-files.ts';
 import { settingLine } from '../../../postgres/conf/conf-text.ts';
+import type { Connection } from '../../../postgres/connection/client.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { longOptions, programFile, runProgram } from '../../../postgres/control/program.ts';
 import { ownershipOf } from '../../../postgres/files/data-directory.ts';
@@ -11,8 +12,10 @@ import type { Place } from '../../../postgres/files/place.ts';
 import { removeRecoverySignals, signalFilesSince, signalRecovery } from '../../../postgres/files/recovery-signal.ts';
 import { forgetOriginal } from '../../../postgres/files/restored-files.ts';
 import { privateOwnership } from '../../../postgres/files/server-user.ts';
-import type { BootstrapMethod } from '../../../postgres/managed-settings.ts';
+import type { BootstrapMethod, ManagedServerSettings } from '../../../postgres/managed-settings.ts';
+import { ServerError } from '../../../postgres/port.ts';
 import type { Address } from '../../../postgres/settings.ts';
+import { keepStatementsSecret } from '../../../postgres/sql/upstream-conninfo.ts';
 import { writeClosedFile } from '../conf/closed-file.ts';
 import { majorOf } from '../conf/own-server.ts';
 import { writePgpass } from '../conf/pgpass.ts';
@@ -29,8 +32,8 @@ import { asUnfinished, endLeftProgram, mark } from '../data/unfinished.ts';
 import { writeTerm } from '../files/term-file.ts';
 import { type PrivateServer, withPrivateServer } from '../server/private-server.ts';
 import { startServer } from '../server/run-server.ts';
+import { createOrAlterRole, grantRewind, roleExists, type RoleToMake } from '../sql/roles.ts';
 import { expectEmpty, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
-import { makeRoles } from './roles.ts';
 
 /** Makes a cluster in an empty directory and starts it as a configured primary. If `mayOpen` rejects, it is not started. */
 export async function bootstrapServer(
@@ -176,4 +179,33 @@ function passfile({ pgpass }: Place): Readonly<Record<string, string>> {
 /** In a URL, the folder of a socket is written as a host, with its slashes encoded. */
 function urlOf({ host, port, database }: Address, user: string): string {
   return `postgresql://${encodeURIComponent(user)}@${encodeURIComponent(host)}:${port}/${encodeURIComponent(database)}`;
+}
+
+/** Makes or alters the configured roles: superuser, replication, rewind, and those of `bootstrap.users`. */
+async function makeRoles(connection: Connection, settings: ManagedServerSettings, signal: AbortSignal): Promise<void> {
+  await connection.run(keepStatementsSecret(), signal);
+  const { credentials, replication, rewind, bootstrap } = settings;
+  const superuser = { name: credentials.user, password: credentials.password, options: ['SUPERUSER'] };
+  await makeRole(connection, superuser, signal);
+  for (const user of bootstrap.users) await makeRole(connection, user, signal);
+  if (replication !== null && replication.user !== credentials.user) {
+    await makeRole(
+      connection,
+      { name: replication.user, password: replication.password, options: ['REPLICATION'] },
+      signal,
+    );
+  }
+  if (rewind !== null && rewind.user !== credentials.user) {
+    await makeRole(connection, { name: rewind.user, password: rewind.password, options: [] }, signal);
+    for (const statement of grantRewind(rewind.user)) await connection.run(statement, signal);
+  }
+}
+
+async function makeRole(connection: Connection, role: RoleToMake, signal: AbortSignal): Promise<void> {
+  const exists = await connection.run(roleExists(role.name), signal);
+  await connection.run(createOrAlterRole(role, exists), signal).catch((error: unknown) => {
+    // PostgreSQL's message may quote the refused text, which could be a password here.
+    const { trouble, sqlstate } = error instanceof ServerError ? error : { trouble: 'other' as const, sqlstate: null };
+    throw new ServerError(`create role ${role.name}: SQLSTATE ${sqlstate ?? 'unknown'}`, trouble, sqlstate);
+  });
 }

@@ -1,5 +1,7 @@
 import { isAbsolute, resolve } from 'node:path';
+import * as z from 'zod';
 import { connect } from '../../../postgres/connection/client.ts';
+import { rowsOf, type Statement } from '../../../postgres/connection/statement.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import type { Link } from '../../../postgres/files/links.ts';
 import type { ProgramOption } from '../../../postgres/managed-settings.ts';
@@ -7,7 +9,6 @@ import type { Address, Credentials } from '../../../postgres/settings.ts';
 import { tablespaceVolumes, type Volume, wholeVolume } from '../../../slots/postgres/volumes.ts';
 import { replicationRole } from '../conf/upstream-conf.ts';
 import { roomIn } from '../data/staging.ts';
-import { tablespaceLocations } from '../sql/tablespace-locations.ts';
 import { installedMajor } from './own-volumes.ts';
 
 /** Where a base backup puts what is outside the data directory. */
@@ -86,4 +87,15 @@ async function locationsAt(
     }
   }
   return null;
+}
+
+/** The directory of each tablespace, by its OID. */
+function tablespaceLocations(): Statement<ReadonlyMap<string, string>> {
+  const row = z.object({ oid: z.string(), location: z.string() });
+  return {
+    verb: 'list the tablespaces',
+    text: 'SELECT oid::pg_catalog.text, pg_catalog.pg_tablespace_location(oid) AS location FROM pg_catalog.pg_tablespace',
+    values: [],
+    read: (rows) => new Map(rowsOf(row)(rows).map(({ oid, location }) => [oid, location])),
+  };
 }

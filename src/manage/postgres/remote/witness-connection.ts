@@ -1,11 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import * as z from 'zod';
+import type { WitnessConnection } from '../../../domain/lease.ts';
 import { connect, type Connection } from '../../../postgres/connection/client.ts';
+import { rowsOf, type Statement } from '../../../postgres/connection/statement.ts';
 import type { WitnessPort } from '../../../postgres/managed-port.ts';
 import type { ManagedServerSettings } from '../../../postgres/managed-settings.ts';
 import { identifySystem } from '../../../postgres/sql/identify-system.ts';
 import { connectLocally } from '../conf/own-server.ts';
 import { replicationRole } from '../conf/upstream-conf.ts';
-import { witnessConnections } from '../sql/witness-connections.ts';
 
 /** The leader's connection for polling is closed after this time without a poll. */
 const idleMs = 1_000;
@@ -52,5 +54,19 @@ export function createWitness(latest: () => ManagedServerSettings): WitnessPort 
         closing = setTimeout(() => void connection.close(), idleMs).unref();
       }
     },
+  };
+}
+
+/** The replication connections whose application name is this prefix and a signature. `query` keeps the last command of an idle one. */
+function witnessConnections(prefix: string): Statement<readonly WitnessConnection[]> {
+  return {
+    verb: 'list the witnesses',
+    text: `
+SELECT a.pid || ' ' || a.backend_start AS id, a.query = 'IDENTIFY_SYSTEM' AS "hasVouched",
+       pg_catalog.substr(a.application_name, pg_catalog.length($1::text) + 1) AS signature
+FROM pg_catalog.pg_stat_activity AS a
+WHERE pg_catalog.strpos(a.application_name, $1::text) = 1 AND a.backend_type = 'walsender'`,
+    values: [prefix],
+    read: rowsOf(z.object({ id: z.string(), signature: z.string(), hasVouched: z.boolean() })),
   };
 }

@@ -1,8 +1,13 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
+import { clusterStateIn } from '../../../postgres/files/control-data.ts';
 import type { DataDirectory } from '../../../postgres/files/data-directory.ts';
 import { childrenOf, commandLineOf } from '../../../process/process-table.ts';
 import { signal } from '../../../process/signals.ts';
-import { type ShutdownPhase, shutdownPhaseIn } from './shutdown-phase.ts';
+
+/** Whether the shutdown checkpoint has not begun, is being written, or is on disk. */
+type ShutdownPhase = 'before' | 'checkpoint' | 'done';
 
 /** What a fast shutdown waits for after its clients are gone. */
 export interface Awaited {
@@ -71,4 +76,16 @@ function phaseReader(directory: DataDirectory): () => ShutdownPhase | null {
     });
     return latest;
   };
+}
+
+/** Reads the file directly, because this is polled; null = it cannot be read. */
+async function shutdownPhaseIn(directory: DataDirectory): Promise<ShutdownPhase | null> {
+  try {
+    const control = await readFile(join(directory.root, 'global', 'pg_control'));
+    const state = clusterStateIn(control);
+    if (state === 'shutting down') return 'checkpoint';
+    return state === 'shut down' || state === 'shut down in recovery' ? 'done' : 'before';
+  } catch {
+    return null;
+  }
 }

@@ -2,12 +2,12 @@ import type { Lsn } from '../../../domain/lsn.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { hasState, unless, unlessTooMuchOutput } from '../../../postgres/connection/expected-error.ts';
 import { sqlstate } from '../../../postgres/connection/sqlstate.ts';
+import { nothing, type Statement } from '../../../postgres/connection/statement.ts';
 import { type LocalServer, ServerError } from '../../../postgres/port.ts';
 import { limitPeeks } from '../../../postgres/sql/temp-files.ts';
 import { alterReplicationSlot, begin, limitTransactions } from '../sql/alter-replication-slot.ts';
 import { changesWait, idleSlotEnd, moveIdleSlot } from '../sql/idle-slot.ts';
 import { slotDatabase } from '../sql/slot-database.ts';
-import { syncSlots } from '../sql/sync-slots.ts';
 import { type Ask, requireMajor } from './required-version.ts';
 
 export type NativeActions = Pick<LocalServer, 'setFailover' | 'moveIdleSlot' | 'isDrained' | 'syncSlots'>;
@@ -84,4 +84,19 @@ async function hasChanges(connection: Connection, name: string, end: Lsn, signal
   await connection.run(limitPeeks(), signal).catch(unless(sqlstate.insufficientPrivilege, null));
   // Only output can exceed the limit.
   return connection.run(changesWait(name, end), signal).catch(unlessTooMuchOutput(true));
+}
+
+/**
+ * PostgreSQL 17+, on a standby: runs PostgreSQL's own synchronisation once. Not while its worker runs, because
+ * PostgreSQL would refuse that with 55000. A role that may not see other processes (`pg_monitor`) gets this error.
+ */
+function syncSlots(): Statement<null> {
+  return {
+    verb: 'synchronize the slots',
+    text: `
+SELECT pg_catalog.pg_sync_replication_slots()
+WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE backend_type = 'slotsync worker')`,
+    values: [],
+    read: nothing,
+  };
 }

@@ -1,12 +1,15 @@
 import type { Clock } from '../../../base/clock.ts';
+import { formatLsn, type Lsn } from '../../../domain/lsn.ts';
+import { templatePlugin } from '../../../domain/template.ts';
 import type { UnmadeCheck } from '../../../domain/unmade-check.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { hasState } from '../../../postgres/connection/expected-error.ts';
 import type { Pool } from '../../../postgres/connection/pool.ts';
 import { sqlstate } from '../../../postgres/connection/sqlstate.ts';
+import { nothing, type Statement } from '../../../postgres/connection/statement.ts';
 import { type LocalServer, ServerError } from '../../../postgres/port.ts';
 import type { LookRow } from '../../../postgres/sql/look.ts';
-import { probeSlot } from '../sql/probe-slot.ts';
+import { quietly } from '../sql/advance-slot.ts';
 
 export interface Prober extends Pick<LocalServer, 'probeSlot'> {
   /** Empty, or why a synchronized copy in this look was not read. */
@@ -48,5 +51,22 @@ export function createProber(pool: Pool, clock: Clock, timeoutMs: number): Probe
         : [...refusals].find(([database]) => synced.some((slot) => slot.database === database))?.[1];
       return why === undefined ? [] : [{ subject: 'synchronized copies', cause: 'not_possible', why }];
     },
+  };
+}
+
+/**
+ * Reads the WAL and the snapshot that a standby's slot needs, up to `target` or the end of replay. It advances a temporary copy,
+ * which PostgreSQL drops after an error too. Needs a connection to the slot's database, and PostgreSQL 17.
+ */
+function probeSlot(name: string, target: Lsn): Statement<null> {
+  return {
+    verb: `read a temporary copy of slot ${name}`,
+    // The session's search_path is pg_catalog.
+    text: `
+SELECT CASE WHEN pg_is_in_recovery() AND ${quietly(17)} THEN (
+  SELECT pg_drop_replication_slot((pg_replication_slot_advance(c.slot_name, greatest(c.lsn, $2::pg_lsn))).slot_name)::text
+  FROM pg_copy_logical_replication_slot($1::name, ('slotkeeper_probe_' || pg_backend_pid())::name, true, $3::name) c) END`,
+    values: [name, formatLsn(target), templatePlugin],
+    read: nothing,
   };
 }

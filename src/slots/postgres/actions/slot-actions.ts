@@ -1,15 +1,20 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { unless } from '../../../postgres/connection/expected-error.ts';
 import type { Pool } from '../../../postgres/connection/pool.ts';
 import { sqlstate } from '../../../postgres/connection/sqlstate.ts';
+import { nothing, type Statement } from '../../../postgres/connection/statement.ts';
 import type { LocalServer } from '../../../postgres/port.ts';
-import { createPhysicalSlot } from '../sql/create-physical-slot.ts';
-import { dropSlot } from '../sql/drop-slot.ts';
-import { endReader } from '../sql/end-reader.ts';
+import { releaseInvalidated } from '../../../postgres/sql/invalidated-physical.ts';
+import { dropSlot, type SlotToDrop } from '../sql/drop-slot.ts';
 import { slotDatabase } from '../sql/slot-database.ts';
 import type { Advancer } from './advance.ts';
 import { slotCreator } from './create.ts';
-import { dropInvalidated } from './drop-invalidated.ts';
+import type { Ask } from './required-version.ts';
+
+/** A terminated walsender needs a moment to release its slot. */
+const attempts = 20;
+const pauseMs = 25;
 
 export type SlotActions = Pick<
   LocalServer,
@@ -70,5 +75,41 @@ export function slotActions({ pool, advance, database, patient, connect }: SlotC
           .catch(unless(sqlstate.databaseDropped, false))
       );
     },
+  };
+}
+
+/** Drops a physical slot only if it is invalidated, even while it is in use. False = it is valid, or its client reconnected first. */
+async function dropInvalidated(ask: Ask, slot: SlotToDrop, signal: AbortSignal): Promise<boolean> {
+  if (!(await ask(releaseInvalidated(slot.name), signal))) return false;
+  for (let attempt = 0; attempt < attempts; attempt += 1) {
+    if (await ask(dropSlot(slot), signal).catch(unless(sqlstate.objectInUse, false))) return true;
+    await delay(pauseMs, undefined, { signal });
+  }
+  return false;
+}
+
+/** Creates the slot with WAL reserved at once (one without `restart_lsn` cannot be advanced), unless it exists. */
+function createPhysicalSlot(name: string): Statement<null> {
+  return {
+    verb: `create physical slot ${name}`,
+    text: `
+SELECT pg_catalog.pg_create_physical_replication_slot($1::name, true)
+WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = $1::name)`,
+    values: [name],
+    read: nothing,
+  };
+}
+
+/** On a standby: ends the walsender that serves the logical slot. */
+function endReader(slot: string): Statement<null> {
+  return {
+    verb: `terminate the walsender of slot ${slot}`,
+    text: `
+SELECT pg_catalog.pg_terminate_backend(r.pid)
+FROM pg_catalog.pg_stat_replication r
+JOIN pg_catalog.pg_replication_slots s ON s.active_pid = r.pid
+WHERE s.slot_name = $1::name AND s.slot_type = 'logical' AND pg_catalog.pg_is_in_recovery()`,
+    values: [slot],
+    read: nothing,
   };
 }

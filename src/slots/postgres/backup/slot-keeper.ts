@@ -1,15 +1,16 @@
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
+import * as z from 'zod';
 import type { Clock } from '../../../base/clock.ts';
 import { describeError } from '../../../base/errors.ts';
+import { type Lsn, parseLsn } from '../../../domain/lsn.ts';
 import { storedFiles } from '../../../domain/stored-files.ts';
 import { majorOf } from '../../../domain/version.ts';
-import type { Statement } from '../../../postgres/connection/statement.ts';
+import { oneRow, type Statement } from '../../../postgres/connection/statement.ts';
 import { type DataDirectory, ownershipOf } from '../../../postgres/files/data-directory.ts';
 import { nullWhenNewer, replaceStored } from '../../../postgres/files/stored-file.ts';
 import type { LookRow, SlotRow } from '../../../postgres/sql/look.ts';
 import { restorePointBytes } from '../../../postgres/wal/wal-record.ts';
-import { createRestorePoints } from '../sql/create-restore-points.ts';
 import {
   isInvalid,
   isNews,
@@ -24,6 +25,8 @@ import {
 import { mostRestorePoints, restorePointNames } from './restore-points.ts';
 import { encodeSlotBackup, type SavedSlot, type SlotBackup, type UnrestorableSlot } from './slot-backup.ts';
 import { createSlotReader } from './slot-reader.ts';
+
+const row = z.object({ lsn: z.string().transform((text) => parseLsn(text) ?? 0n) });
 
 const writeWithinMs = 5_000;
 /** The wait after a failure. It grows with every further failure, up to a minute. */
@@ -144,5 +147,21 @@ function withoutFiles({ slots, lost, ...of }: SlotBackup): SlotBackup {
     ...of,
     slots: [],
     lost: [...lost, ...slots.map(({ name, state }) => ({ name, position: state.confirmedFlushLsn, why }))],
+  };
+}
+
+/**
+ * On a primary; resolves to where the last restore point ends. Needs a superuser, who can keep them out of the server's
+ * log: there would be several lines every few seconds.
+ */
+function createRestorePoints(names: readonly string[]): Statement<Lsn> {
+  return {
+    verb: 'write the positions of slots into the WAL',
+    text: `
+WITH quiet AS MATERIALIZED (SELECT pg_catalog.set_config('log_min_messages', 'fatal', true))
+SELECT max(pg_catalog.pg_create_restore_point(p.name))::text AS lsn
+FROM quiet, ROWS FROM (pg_catalog.json_array_elements_text($1::json)) WITH ORDINALITY AS p (name, number)`,
+    values: [JSON.stringify(names)],
+    read: (rows) => oneRow(row)(rows).lsn,
   };
 }

@@ -1,9 +1,9 @@
+import type { Clock } from '../../../base/clock.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { serverError } from '../../../postgres/connection/trouble.ts';
 import { serverControl } from '../../../postgres/control/control.ts';
 import { unitOf, untilUnitHasStarted } from '../../../postgres/control/server-unit.ts';
-import { untilReady } from '../../../postgres/control/until-ready.ts';
-import type { DataDirectory } from '../../../postgres/files/data-directory.ts';
+import { type DataDirectory, postmasterPid } from '../../../postgres/files/data-directory.ts';
 import type { PlacedSlot } from '../../../postgres/files/ledger.ts';
 import { CopyNotBegunError, type LocalServer, ServerError } from '../../../postgres/port.ts';
 import type { LocalServerSettings } from '../../../postgres/settings.ts';
@@ -12,6 +12,8 @@ import { createLooker } from '../look/looker.ts';
 import { type CopyPreparation, prepareCopy } from './copy-preparation.ts';
 import { clearStaging, placedSlots, readIntent } from './copy-staging.ts';
 import { type CopyPlace, finishInterrupted, releasePins, runCopy } from './copy.ts';
+
+const pauseMs = 25;
 
 /** The file copy of one server, with what is remembered between its calls. */
 export interface FileCopy extends Pick<LocalServer, 'copySlots' | 'copyWasInterrupted' | 'startAfterCopy'> {
@@ -137,4 +139,31 @@ export function copyPlace(
     untilReady: () =>
       untilReady(directory, () => connect(new AbortController().signal), { clock, withinMs: timeouts.startMs }),
   };
+}
+
+/**
+ * Waits until a server that was started accepts connections. After `withinMs` this stops waiting, but the server may go
+ * on, because it may have much to replay. Throws if the server has ended again.
+ */
+async function untilReady(
+  directory: DataDirectory,
+  connect: () => Promise<Connection>,
+  { clock, withinMs }: { readonly clock: Clock; readonly withinMs: number },
+): Promise<void> {
+  const deadline = clock.monotonicMs() + withinMs;
+  for (;;) {
+    try {
+      await (await connect()).close();
+      return;
+    } catch (error) {
+      const answered = error instanceof ServerError && error.sqlstate !== null;
+      if (!answered && (await postmasterPid(directory)) === null) throw error;
+      // A server that refuses us for another reason than its start is running.
+      if (error instanceof ServerError && error.trouble === 'refused') return;
+      if (clock.monotonicMs() >= deadline) return;
+    }
+    await new Promise<void>((resolve) => {
+      clock.scheduler.schedule(() => resolve(), pauseMs);
+    });
+  }
 }

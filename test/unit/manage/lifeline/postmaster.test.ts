@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { startsAsStandby } from '../../../../src/manage/lifeline/postmaster.ts';
+import { startsAsStandby } from '../../../../src/manage/lifeline/machine-state.ts';
 import { dataDirectory } from '../../../../src/postgres/files/data-directory.ts';
 import {
   isStandbyOnDisk,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { voucherReader } from '../../../../src/manage/watch/vouchers.ts';
+import { voucherReader } from '../../../../src/manage/watch/heartbeat.ts';
 
 /** Polls once a second. Each poll maps connections to whether they have vouched. */
 async function times(...polls: readonly Record<string, boolean>[]): Promise<readonly (number | null)[]> {

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import type { SlotHistoryEntry } from '../../../../src/domain/cluster.ts';
 import type { Ledger } from '../../../../src/domain/local.ts';
 import type { Verdict } from '../../../../src/domain/slot.ts';
+import { emptyLedger } from '../../../../src/postgres/files/ledger.ts';
 import { wantedSlotHistory } from '../../../../src/slots/plan/slot-history.ts';
-import { emptyLedger } from '../../../../src/slots/view/ledger.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
   aConfig,
@@ -283,7 +283,7 @@ describe('a slot that was made anew on the primary', () => {
     const noted = { ...aLedger('alpha').slots.get('orders')!, incarnation: 0x4800n, identity: 'orders#2' };
     expect(gapsOf(aLedger('alpha', { slots: new Map([['orders', noted]]) }))).toEqual([loss]);
     // A ledger that has just been begun lacks everything.
-    expect(gapsOf(emptyLedger('alpha', systemIdentifier))).toEqual([]);
+    expect(gapsOf(emptyLedger({ member: 'alpha', systemIdentifier }))).toEqual([]);
   });
 
   test('is noted before the cluster is told of it', () => {

@@ -3,7 +3,7 @@ import { problemsOf } from '../../../../src/agent/plan/problems.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { Ledger } from '../../../../src/domain/local.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
-import { emptyLedger } from '../../../../src/slots/view/ledger.ts';
+import { emptyLedger } from '../../../../src/postgres/files/ledger.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aConfig, actionsOf, after, holdOf, reports, statusKey, type Undated } from '../../../support/situations.ts';
 import {
@@ -52,7 +52,7 @@ describe('what is dropped on a standby that nobody follows (S4)', () => {
   });
 
   test('nor one that was there before the agent came', () => {
-    const ledger = emptyLedger('beta', systemIdentifier);
+    const ledger = emptyLedger({ member: 'beta', systemIdentifier });
     const view = after(aView('beta', { config: aConfig({ slots: new Map() }), ledger }), [look([orders, own])]);
     expect(dropped(view)).toEqual([]);
   });
