@@ -15,7 +15,7 @@ import {
   tap,
 } from 'rxjs';
 import { type Clock, momentOf } from '../base/clock.ts';
-import { laneOf, mayLast } from '../domain/action.ts';
+import { laneOf, mayLast } from '../domain/action-table.ts';
 import type { Leaving, Left } from '../domain/lead.ts';
 import { awaitsSuccessor, successorsAtExit } from '../manage/plan/successors.ts';
 import { owesWriteBack } from '../manage/plan/write-back.ts';

@@ -2,7 +2,7 @@ import { distinctUntilChanged, filter, map, merge, NEVER, type Observable, start
 import { momentOf } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import type { SessionSpec } from '../consul/port.ts';
-import { laneOf } from '../domain/action.ts';
+import { laneOf } from '../domain/action-table.ts';
 import { lifelineGraceMs } from '../domain/lead.ts';
 import { isJustInterrupted } from '../manage/view/interruption.ts';
 import { guardOf } from '../manage/view/write-guard.ts';

@@ -1,5 +1,5 @@
-import type { DiscardOptions, RewindOptions, Led } from './disk.ts';
 import type { HistoryEntry, Member, SlotHistoryEntry, Status } from './cluster.ts';
+import type { DiscardOptions, Led, RewindOptions } from './disk.ts';
 import type { FailsafeAnswer, FailsafeCall } from './failsafe.ts';
 import type { CheckpointFound, RemoteLine, SyncState, Term, Upstream } from './lead.ts';
 import type { LeaseRecord, LeaseTerms } from './lease.ts';
@@ -10,9 +10,8 @@ import type { Reason } from './reason.ts';
 import type { Links, RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from './remote-slots.ts';
 import type { FeedbackMode, Role, ServerTrouble, SettingChange } from './server.ts';
 import type { CheckState, ServiceState } from './service.ts';
-import type { LastAdvance } from './slot.ts';
 import type { SkipTarget } from './skip-target.ts';
-import type { SlotPosition } from './slot.ts';
+import type { LastAdvance, SlotPosition } from './slot.ts';
 import type { DataSource } from './source.ts';
 import type { SkipWindow, TimelineRange, WalReserve } from './wal-skip.ts';
 
@@ -32,8 +31,8 @@ export type Remembered = { readonly origin: number; readonly index: number } & (
 );
 
 /**
- * Everything that the agent can do, declared once: the fields of each action and its result. The union, the constructors and the
- * table of executors derive from this interface. So an action without an executor does not compile.
+ * Everything that the agent can do, declared once: the fields of each action and its result. The union and two tables derive from
+ * this interface, so an action does not compile without its row in `action-table.ts` and its executor.
  */
 export interface ActionKinds {
   /** Ends the session of an earlier run of this agent, which still holds this member's key. */
@@ -306,209 +305,26 @@ export interface ActionFailure {
   readonly isBeforeRestart?: true;
 }
 
-/** What an action occupies while it runs. Actions of one lane never run at the same time, and no lane waits for another (S5). */
-export function laneOf(action: Action): string {
-  switch (action.kind) {
-    case 'end_former_session':
-    case 'publish_member':
-    case 'report_namesake':
-      return 'consul:member';
-    case 'publish_status':
-      // The leader's lane waits for a poll of the server after a release, and the server is down.
-      return action.replaces === undefined ? 'consul:leader' : 'consul:status';
-    case 'acquire_leader':
-    case 'take_over_leader':
-    case 'release_leader':
-    case 'publish_initialize':
-    case 'publish_history':
-    case 'publish_slot_history':
-    case 'publish_config':
-    case 'publish_terms':
-    case 'publish_sync':
-    case 'publish_failsafe':
-    case 'clear_failover':
-      return 'consul:leader';
-    case 'claim_initialize':
-    case 'finish_initialize':
-    case 'give_up_initialize':
-      return 'consul:initialize';
-    case 'register_service':
-    case 'report_check':
-      return 'consul:service';
-    case 'publish_lease':
-    case 'evict_leader':
-      return 'consul:lease';
-    case 'write_back':
-      return 'consul:restore';
-    case 'take_turn':
-    case 'give_turn':
-      return 'consul:turn';
-    case 'copy_slots':
-    case 'start_after_copy':
-    case 'bootstrap':
-    case 'clone':
-    case 'restore_data':
-    case 'bring_slots':
-    case 'remove_data':
-    case 'start_server':
-    case 'promote':
-    case 'pass_positions':
-    case 'rewind':
-    case 'restart_server':
-      return 'server';
-    case 'follow':
-    case 'configure_server':
-    case 'set_feedback':
-    case 'hurry_feedback':
-    case 'reconnect':
-    case 'reserve_wal':
-    case 'alter_settings':
-    case 'set_upstream_database':
-    case 'sync_slots':
-      return 'settings';
-    case 'log_standby_snapshot':
-      return 'snapshot';
-    case 'ask_failsafe':
-      return 'failsafe';
-    case 'read_line':
-    case 'compare_wal':
-    case 'check_window':
-      return 'line';
-    case 'read_remote_slots':
-      return 'remote_slots';
-    case 'checkpoint':
-      // A lane of its own: a checkpoint may take minutes, and the server must remain fenceable.
-      return 'checkpoint';
-    case 'stop_server':
-      // Fencing must not wait for the action that it interrupts.
-      return action.mode === 'immediate' ? 'fence' : 'server';
-    case 'archive_wal':
-      return 'archive';
-    case 'end_copy':
-      return 'copy';
-    case 'save_ledger':
-    case 'record_term':
-    case 'record_scope':
-    case 'save_config':
-      return 'ledger';
-    case 'create_logical_slot':
-    case 'create_template':
-    case 'copy_from_template':
-    case 'set_failover':
-    case 'move_idle_slot':
-    case 'create_physical_slot':
-    case 'advance_logical_slot':
-    case 'advance_physical_slot':
-    case 'probe_slot':
-    case 'check_drained':
-    case 'drop_slot':
-    case 'end_reader':
-      return `slot:${action.slot}`;
-  }
+/** What an action tries, without the details that change from turn to turn. Failures are counted for each attempt. */
+export interface Attempt {
+  readonly kind: ActionKind;
+  /** The name of its slot, or the names of its settings. */
+  readonly about: readonly string[];
 }
 
-/**
- * Whether a server may accept writes after the action (L1): the lifeline must know the lease before it begins. Every kind is
- * listed, so that a new kind compiles only after somebody has decided this.
- */
-export function letsWrite(action: Action): boolean {
-  switch (action.kind) {
-    case 'promote':
-    case 'pass_positions':
-    case 'bootstrap':
-      return true;
-    case 'start_server':
-    case 'restart_server':
-      return action.term !== null;
-    case 'end_former_session':
-    case 'publish_member':
-    case 'report_namesake':
-    case 'acquire_leader':
-    case 'release_leader':
-    case 'publish_status':
-    case 'publish_initialize':
-    case 'publish_history':
-    case 'publish_slot_history':
-    case 'register_service':
-    case 'report_check':
-    case 'take_turn':
-    case 'give_turn':
-    case 'copy_slots':
-    case 'start_after_copy':
-    case 'set_feedback':
-    case 'hurry_feedback':
-    case 'reconnect':
-    case 'reserve_wal':
-    case 'check_window':
-    case 'alter_settings':
-    case 'set_upstream_database':
-    case 'sync_slots':
-    case 'log_standby_snapshot':
-    case 'create_logical_slot':
-    case 'create_template':
-    case 'copy_from_template':
-    case 'set_failover':
-    case 'move_idle_slot':
-    case 'create_physical_slot':
-    case 'advance_logical_slot':
-    case 'advance_physical_slot':
-    case 'probe_slot':
-    case 'check_drained':
-    case 'drop_slot':
-    case 'end_reader':
-    case 'save_ledger':
-    case 'claim_initialize':
-    case 'finish_initialize':
-    case 'give_up_initialize':
-    case 'publish_config':
-    case 'publish_terms':
-    case 'publish_sync':
-    case 'publish_failsafe':
-    case 'publish_lease':
-    case 'evict_leader':
-    case 'write_back':
-    case 'ask_failsafe':
-    case 'clear_failover':
-    case 'clone':
-    case 'restore_data':
-    case 'bring_slots':
-    case 'archive_wal':
-    case 'end_copy':
-    case 'remove_data':
-    case 'stop_server':
-    case 'take_over_leader':
-    case 'checkpoint':
-    case 'record_term':
-    case 'record_scope':
-    case 'save_config':
-    case 'follow':
-    case 'read_line':
-    case 'read_remote_slots':
-    case 'compare_wal':
-    case 'rewind':
-    case 'configure_server':
-      return false;
-  }
-}
+/** An attempt as a map key, and as logs and metrics name it. It is never parsed. */
+export type AttemptKey = ActionKind | `${ActionKind}:${string}`;
 
-/**
- * Whether it may take hours without being broken. PostgreSQL creates a logical slot only when the running transactions have
- * ended, and then those that began meanwhile. An advance reads a whole transaction, whatever its size.
- * An agent that stops does not wait for it.
- */
-export function mayLast({ kind }: Action): boolean {
-  return (
-    kind === 'create_logical_slot' ||
-    kind === 'create_template' ||
-    kind === 'advance_logical_slot' ||
-    kind === 'probe_slot' ||
-    kind === 'archive_wal'
-  );
-}
-
-/** The name under which failures of an action are counted, without details that change from turn to turn. */
-export function keyOf(action: Action): string {
+export function attemptOf(action: Action): Attempt {
   // A setting that can't be changed must not block changes of others (S5).
-  if (action.kind === 'alter_settings') return `${action.kind}:${action.changes.map(({ name }) => name).join('+')}`;
-  return 'slot' in action ? `${action.kind}:${action.slot}` : action.kind;
+  if (action.kind === 'alter_settings') return { kind: action.kind, about: action.changes.map(({ name }) => name) };
+  return { kind: action.kind, about: 'slot' in action ? [action.slot] : [] };
+}
+
+export function attemptKey({ kind, about }: Attempt): AttemptKey {
+  return about.length === 0 ? kind : `${kind}:${about.join('+')}`;
+}
+
+export function keyOf(action: Action): AttemptKey {
+  return attemptKey(attemptOf(action));
 }

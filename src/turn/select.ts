@@ -3,6 +3,7 @@ import { type ClusterTimes, isPausedUnder, timesUnder } from '../cluster/config.
 import { dueWallMs, requestIn } from '../cluster/handover.ts';
 import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
 import { isSyncStandby } from '../cluster/sync.ts';
+import { type ActionKind, attemptKey, type AttemptKey } from '../domain/action.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { ConsumerLogin } from '../domain/consumer-login.ts';
@@ -225,11 +226,16 @@ export const ownUpstream = onceForEach((view: View): string | null => {
   return null;
 });
 
+/** The failures of an action on this slot since its last success. */
+export function slotFailure({ failures }: View, kind: ActionKind, slot: string): Failure | undefined {
+  return failures.size === 0 ? undefined : failures.get(attemptKey({ kind, about: [slot] }));
+}
+
 /**
  * The last failure of an action; null = none, or the server did not answer. That is a problem of its own and says nothing about
  * this action.
  */
-export function answeredFailure({ failures }: View, key: string): Failure | null {
+export function answeredFailure({ failures }: View, key: AttemptKey): Failure | null {
   const failure = failures.get(key) ?? null;
   return failure === null || failure.trouble === null || failure.trouble === 'refused' ? failure : null;
 }

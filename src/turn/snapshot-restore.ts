@@ -1,3 +1,4 @@
+import { traitsOf } from '../domain/action-table.ts';
 import type { ActionKind } from '../domain/action.ts';
 import type { ClusterKeys, Key, KeyStamp, Member } from '../domain/cluster.ts';
 import type { Restored, View } from './view.ts';
@@ -123,23 +124,12 @@ function isSameStore(before: ClusterKeys, read: ClusterKeys): boolean {
   return inBoth.length === 0 || inBoth.some((name) => isSame(before[name], read[name]));
 }
 
-const written: Partial<Record<ActionKind, Outliving>> = {
-  publish_config: 'config',
-  publish_status: 'status',
-  publish_history: 'history',
-  publish_slot_history: 'slotHistory',
-  clear_failover: 'failover',
-  publish_sync: 'sync',
-  publish_failsafe: 'failsafe',
-  publish_terms: 'terms',
-};
-
 /**
  * A written key is no longer outdated. If the value equals the old version, Consul leaves the index as it is, so the index can't
  * show this.
  */
 export function restoredAfterWrite({ memory: { restored } }: View, kind: ActionKind): Restored | null {
-  const name = written[kind];
+  const name = traitsOf(kind).rewrites;
   if (restored === null || name === undefined || !restored.versions.has(name)) return restored;
   return { ...restored, versions: new Map([...restored.versions].filter(([each]) => each !== name)) };
 }

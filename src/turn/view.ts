@@ -1,4 +1,4 @@
-import type { Action } from '../domain/action.ts';
+import type { Action, Attempt, AttemptKey } from '../domain/action.ts';
 import type { ClusterKeys, Key, Member, SlotHistoryEntry, Status } from '../domain/cluster.ts';
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { Arrivals, AsPrimary } from '../domain/consumer-memory.ts';
@@ -84,6 +84,7 @@ export interface LocalView {
 
 /** The failures of an action since its last success. */
 export interface Failure {
+  readonly attempt: Attempt;
   readonly count: number;
   /** When the first of them ended. The longer an action fails, the higher is the log level. */
   readonly sinceMs: number;
@@ -315,7 +316,7 @@ export interface View {
   readonly ledger: Ledger | null;
   readonly savedLedger: Ledger | null;
   readonly running: ReadonlyMap<string, Running>;
-  readonly failures: ReadonlyMap<string, Failure>;
+  readonly failures: ReadonlyMap<AttemptKey, Failure>;
   /** Lanes whose last effect has not been observed yet: the plan leaves them alone until it has. */
   readonly unconfirmed: ReadonlyMap<string, Unconfirmed>;
   readonly memory: Memory;

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { exitCodes } from '../../src/commands/exit-code.ts';
-import { eventKinds } from '../../src/report/words/wording.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
 import { useCluster } from '../support/cluster.ts';
+import { examples } from '../support/event-examples.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
 import { commandFields, declaredSurface, restSurface, surfaceCluster } from '../support/surface.ts';
 
@@ -24,7 +24,7 @@ test('no released command, option, default of an option, setting, exit status or
   const present = [
     ...(await declaredSurface(slotkeeperScript())),
     ...Object.entries(exitCodes).map(([name, status]) => `exit ${name} ${status}`),
-    ...eventKinds.map((kind) => `event ${kind}`),
+    ...Object.keys(examples).map((kind) => `event ${kind}`),
   ];
   expect(removed(['command', 'option', 'default', 'setting', 'exit', 'event'], present)).toEqual([]);
 });

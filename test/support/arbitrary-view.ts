@@ -7,7 +7,7 @@ import type { ServerTrouble } from '../../src/domain/server.ts';
 import type { Slot, WalStatus } from '../../src/domain/slot.ts';
 import { verdictsOf } from '../../src/slots/view/verdict.ts';
 import type { View } from '../../src/turn/view.ts';
-import { aConfig, aFailure, declared } from './situations.ts';
+import { aConfig, aFailure, declared, failuresOf } from './situations.ts';
 import {
   aKey,
   aLedger,
@@ -283,7 +283,7 @@ export function views(over: Partial<typeof viewChoices> = {}): fc.Arbitrary<View
       ledger: pick.ledger ? ledger : null,
       savedLedger: pick.ledger ? ledger : null,
       running: new Map(pick.busy ? [['server', { action: running, sinceMs: nowMs - 100 }]] : []),
-      failures: new Map(pick.failing.map((key) => [key, failure])),
+      failures: failuresOf(pick.failing.map((key) => [key, failure])),
       memory: {
         ...usual.memory,
         lastStatus: pick.keys?.status?.value ?? null,

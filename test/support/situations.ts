@@ -1,6 +1,14 @@
 import { plan } from '../../src/agent/plan/plan.ts';
 import { fold } from '../../src/agent/view/fold.ts';
-import type { Action, ActionFailure, ActionKind, ActionOf, Outcome, ResultOf } from '../../src/domain/action.ts';
+import {
+  type Action,
+  type ActionFailure,
+  type ActionKind,
+  type ActionOf,
+  attemptKey,
+  type Outcome,
+  type ResultOf,
+} from '../../src/domain/action.ts';
 import type { ClusterKeys, LogicalSlotReport, Status, StatusExtras } from '../../src/domain/cluster.ts';
 import type { DynamicConfig, FailoverSlotsConfig } from '../../src/domain/config.ts';
 import { defaultConfig } from '../../src/domain/default-config.ts';
@@ -119,7 +127,19 @@ export function anActionFailure(over: Partial<ActionFailure> = {}): ActionFailur
 
 /** What the view remembers of an action that has failed once, a moment ago. */
 export function aFailure(over: Partial<Failure> = {}): Failure {
-  return { count: 1, sinceMs: nowMs, lastAtMs: nowMs, message: 'no', sqlstate: null, trouble: null, ...over };
+  const attempt = { kind: 'start_server', about: [] } as const;
+  return { attempt, count: 1, sinceMs: nowMs, lastAtMs: nowMs, message: 'no', sqlstate: null, trouble: null, ...over };
+}
+
+/** `View.failures`, from attempts as the log names them: `rewind`, `drop_slot:orders`. */
+export function failuresOf(entries: readonly (readonly [string, Partial<Failure>])[]): View['failures'] {
+  return new Map(
+    entries.map(([name, failure]) => {
+      const [kind, about] = name.split(':');
+      const attempt = { kind: kind as ActionKind, about: about?.split('+') ?? [] };
+      return [attemptKey(attempt), { ...aFailure(failure), attempt }];
+    }),
+  );
 }
 
 /** The observation that an action failed. */

@@ -1,5 +1,6 @@
 import { equal } from '../../base/equal.ts';
-import { type Action, letsWrite } from '../../domain/action.ts';
+import { letsWrite } from '../../domain/action-table.ts';
+import type { Action } from '../../domain/action.ts';
 import type { Guard } from '../../domain/lead.ts';
 import type { Lifeline } from '../../postgres/managed-port.ts';
 

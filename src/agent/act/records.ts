@@ -6,9 +6,9 @@ import { encodeLeaderHistory, encodeRoster } from '../../consul/codec/records.ts
 import { encodeRemovals } from '../../consul/codec/slot-drops.ts';
 import type { ScopeKeys } from '../../consul/keys.ts';
 import type { ConsulPort } from '../../consul/port.ts';
+import { answerWithin } from '../../consul/waiting.ts';
 import type { ChangeCause } from '../../domain/records.ts';
 import { isLostKey } from '../../manage/view/lost-slot-keys.ts';
-import { answerWithin } from '../../manage/watch/timeout.ts';
 import { holdsLeader } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { configStatusDue, isRemovalRevoked } from '../view/records/config-status.ts';

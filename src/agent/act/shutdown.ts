@@ -1,13 +1,14 @@
 import type { Clock } from '../../base/clock.ts';
+import { within } from '../../base/waiting.ts';
 import { mostInFirstFormat } from '../../cluster/status-format.ts';
 import { memberKey, type ScopeKeys } from '../../consul/keys.ts';
 import { leaseReleased } from '../../consul/lease-writes.ts';
 import type { ConsulPort } from '../../consul/port.ts';
 import { leaveStatusInFirstFormat } from '../../consul/status-fallback.ts';
+import { answerWithin } from '../../consul/waiting.ts';
 import { type Leaving, lifelineGraceMs, type ServerLeft } from '../../domain/lead.ts';
 import { isLeftUnfenced } from '../../manage/view/unfenced.ts';
 import { leaseToRelease, mayWrite } from '../../manage/view/write-guard.ts';
-import { answerWithin, within } from '../../manage/watch/timeout.ts';
 import type { Lifeline, ManagedServer } from '../../postgres/managed-port.ts';
 import type { LocalServer } from '../../postgres/port.ts';
 import { holdsLeader, sessionId } from '../../turn/select.ts';

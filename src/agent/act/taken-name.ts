@@ -3,8 +3,8 @@ import type { Clock } from '../../base/clock.ts';
 import { decodeMember } from '../../consul/codec/member.ts';
 import { memberKey, type ScopeKeys } from '../../consul/keys.ts';
 import type { ConsulPort } from '../../consul/port.ts';
+import { answerWithin } from '../../consul/waiting.ts';
 import { restAddressOf } from '../../domain/url.ts';
-import { answerWithin } from '../../manage/watch/timeout.ts';
 import { askMember } from '../../peer/member-rest.ts';
 import type { Self } from '../../turn/view.ts';
 

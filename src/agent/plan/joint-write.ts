@@ -1,5 +1,6 @@
 import { syncSays } from '../../cluster/sync.ts';
-import { type Action, type ActionOf, laneOf } from '../../domain/action.ts';
+import { laneOf } from '../../domain/action-table.ts';
+import type { Action, ActionOf } from '../../domain/action.ts';
 import { needsRewrite } from '../../turn/snapshot-restore.ts';
 import type { View } from '../../turn/view.ts';
 

@@ -3,11 +3,11 @@
 import { equal } from '../../base/equal.ts';
 import type { ConfigDecoder } from '../../domain/config.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
-import { movedSlot } from '../../slots/view/moved-slots.ts';
-import { type Observation, partsOf } from '../../turn/observation.ts';
+import type { Observation } from '../../turn/observation.ts';
 import type { View } from '../../turn/view.ts';
 import { confirmed } from '../view/confirmed.ts';
 import { fold } from '../view/fold.ts';
+import { impactOf } from '../view/impact.ts';
 import { lookAgain } from './pace.ts';
 import { type Plan, plan, type Turn } from './plan.ts';
 import { isInRound, standsDespiteAdvances } from './rounds.ts';
@@ -34,22 +34,14 @@ export function nextTurn(last: TimedTurn, learnt: Observation, decodeConfig: Con
  * plan remains valid without them.
  */
 export function planAfter(before: Turn, view: View, learnt: Observation): Plan {
-  // After the start of an action there is nothing to plan until it ends or something else is learnt.
-  const parts = partsOf(learnt);
-  if (parts.every(({ kind }) => kind === 'started')) {
+  const { onPlan } = impactOf(learnt);
+  if (onPlan === 'none') {
     const stands = isInRound(view) ? standsDespiteAdvances(view, [], before.plan.holds) : 0;
     return { ...before.plan, actions: [], standsForMs: stands };
   }
-  if (!parts.every(isRoutine) || !isAsExpected(before, view)) return plan(view);
+  if (onPlan === 'new' || !isAsExpected(before, view)) return plan(view);
   const stands = standsDespiteAdvances(view, [], before.plan.holds);
   return { ...before.plan, lookAgain: lookAgain(view, stands), standsForMs: stands };
-}
-
-/** Whether an action only moved positions, as planned. */
-function isRoutine(learnt: Observation): boolean {
-  if (learnt.kind !== 'outcome' || learnt.outcome.kind === 'failed') return false;
-  const moved = movedSlot(learnt.outcome.done);
-  return moved === null ? learnt.outcome.done.action.kind === 'publish_status' : moved.now.position >= moved.target;
 }
 
 /** Whether no verdict has changed, and no action waited for the end of another. */

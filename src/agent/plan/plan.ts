@@ -1,7 +1,8 @@
 import { equal } from '../../base/equal.ts';
 import { grouped } from '../../base/grouped.ts';
 import { onceForInputs } from '../../base/once.ts';
-import { type Action, type ActionKind, keyOf, laneOf } from '../../domain/action.ts';
+import { laneOf } from '../../domain/action-table.ts';
+import { type Action, type ActionKind, keyOf } from '../../domain/action.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { planEviction, planLease } from '../../manage/plan/extended-lease.ts';

@@ -14,7 +14,7 @@ const refusedForMs = 20_000;
 export function refusalProblems(view: View): readonly Problem[] {
   return [...ongoingFailures(view)].flatMap(([action, failure]): readonly Problem[] => {
     if (failure.trouble !== 'refused' || failure.sqlstate === null || !keepsFailing(failure, refusedForMs)) return [];
-    const [, name] = action.split(':');
+    const [name] = failure.attempt.about;
     if (view.verdicts.some(({ slot, verdict }) => slot === name && verdict.kind !== 'ready')) return [];
     const what = `PostgreSQL keeps refusing what the agent needs to do: ${failure.message}`;
     const fix = hints.statement_refused;

@@ -1,6 +1,7 @@
 import { equal } from '../../base/equal.ts';
 import { currentStatus } from '../../cluster/members.ts';
-import { type Action, type ActionKind, type ActionOf, keyOf, laneOf, type Outcome } from '../../domain/action.ts';
+import { laneOf, traitsOf } from '../../domain/action-table.ts';
+import { type Action, type ActionOf, type Attempt, attemptOf, keyOf, type Outcome } from '../../domain/action.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { ConfigDecoder } from '../../domain/config.ts';
 import type { DiskState } from '../../domain/disk.ts';
@@ -45,10 +46,11 @@ import { rememberGate } from '../../slots/view/standby-gate.ts';
 import { verdictsOf } from '../../slots/view/verdict.ts';
 import { healthAfterLook, healthAfterProbe, healthAfterVitals, noHealth } from '../../turn/health.ts';
 import type { RequestMemory } from '../../turn/lead-state.ts';
-import { type Observation, partsOf } from '../../turn/observation.ts';
+import type { Observation } from '../../turn/observation.ts';
 import { findSlot, sessionId } from '../../turn/select.ts';
 import { afterRestore, restoredAfterWrite } from '../../turn/snapshot-restore.ts';
 import type { Contact, Failure, Running, Self, Unconfirmed, View } from '../../turn/view.ts';
+import { impactOf } from './impact.ts';
 import { withConfigInForce, withLastGoodConfig, withSavedConfig } from './last-good-config.ts';
 import {
   memoryAfterFailure,
@@ -110,7 +112,7 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // because time alone can end a lease, and precedes the slots, because the gate and the verdicts read `syncAttempted` and
   // `memberSlots`.
   const led = rememberLead(view, rememberLease(view, learn(timed, observation, decodeConfig)));
-  if (partsOf(observation).every(isSilentOnSlots)) return led;
+  if (!impactOf(observation).onSlots) return led;
   // None of these six needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
   const known = withMissingSlots(rememberClusterSlots(view, led));
   const learnt = rememberRequests(rememberForeignGate(rememberGate(rememberNative(remember(known)))));
@@ -118,14 +120,6 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // its protection. `withStanding` stores the verdicts.
   const verdicts = verdictsOf(learnt);
   return withStanding(verdicts === view.verdicts ? learnt : { ...learnt, verdicts });
-}
-
-const recording: ReadonlySet<ActionKind> = new Set(['publish_status', 'publish_member', 'report_check', 'save_ledger']);
-
-/** Whether an observation cannot change what is known of any slot. A write to Consul counts only once the watch shows it. */
-function isSilentOnSlots(part: Observation): boolean {
-  if (part.kind === 'started') return isSlotMove(part.action) || recording.has(part.action.kind);
-  return part.kind === 'outcome' && part.outcome.kind === 'done' && recording.has(part.outcome.done.action.kind);
 }
 
 function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder | null): View {
@@ -229,28 +223,18 @@ function isSameConfig(before: ClusterKeys | null, keys: ClusterKeys): boolean {
 }
 
 /** A new configuration is a new request: the agent retries at once to create slots that it failed to create before. */
-function withoutRefusedSlots(failures: ReadonlyMap<string, Failure>): ReadonlyMap<string, Failure> {
-  return new Map([...failures].filter(([key]) => !key.startsWith('create_')));
+function withoutRefusedSlots(failures: View['failures']): View['failures'] {
+  return new Map([...failures].filter(([, { attempt }]) => traitsOf(attempt.kind).afterNewSettings !== 'forget'));
 }
 
-/** The actions with a long back-off that fail on a wrong setting, or on the login to another member. */
-const correctable: ReadonlySet<string> = new Set<ActionKind>([
-  'configure_server',
-  'follow',
-  'clone',
-  'rewind',
-  'compare_wal',
-  'read_line',
-  'bring_slots',
-  'sync_slots',
-]);
-
 /** New settings may have corrected the error, so the back-off starts again. The failure stays until an attempt succeeds. */
-function withPromptRetry(failures: ReadonlyMap<string, Failure>): ReadonlyMap<string, Failure> {
+function withPromptRetry(failures: View['failures']): View['failures'] {
   return new Map(
     [...failures].map(([key, failure]) => [
       key,
-      correctable.has(key) || failure.isBeforeRestart === true ? { ...failure, count: 1 } : failure,
+      traitsOf(failure.attempt.kind).afterNewSettings === 'retry' || failure.isBeforeRestart === true
+        ? { ...failure, count: 1 }
+        : failure,
     ]),
   );
 }
@@ -308,32 +292,28 @@ function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
     },
     memory,
     ledger: ledgerAfterLook(view.ledger, look, { isTouched, isUntold, reports, firstPositions: memory.firstPositions }),
-    failures: filtered(view.failures, ({ lastAtMs }, key) => startedAtMs < lastAtMs || !isOver(view, key, look)),
+    failures: filtered(
+      view.failures,
+      ({ attempt, lastAtMs }) => startedAtMs < lastAtMs || !isOver(view, attempt, look),
+    ),
     unconfirmed: filtered(view.unconfirmed, (entry) => !isConfirmed(entry)),
   };
 }
 
-/** Actions that make a server run or follow. Once it does, their earlier failures mean nothing. */
-const doneByRunning: ReadonlySet<string> = new Set<ActionKind>([
-  'bootstrap',
-  'clone',
-  'restore_data',
-  'bring_slots',
-  'remove_data',
-  'start_server',
-]);
-
-function isOver(view: View, key: string, look: ServerLook): boolean {
+function isOver(view: View, attempt: Attempt, look: ServerLook): boolean {
   const follows = look.role === 'primary' || look.receiver?.status === 'streaming';
-  return doneByRunning.has(key) || (key === 'rewind' && follows) || isOverForSlot(view, key, look);
+  return (
+    traitsOf(attempt.kind).isDoneByRunning === true ||
+    (attempt.kind === 'rewind' && follows) ||
+    isOverForSlot(view, attempt, look)
+  );
 }
 
 /** Whether the slot shows that the failed action is not needed any more: the slot exists, is gone, or another uses it. */
-function isOverForSlot({ running }: View, key: string, look: ServerLook): boolean {
-  const [kind, name = ''] = key.split(':');
+function isOverForSlot({ running }: View, { kind, about: [name = ''] }: Attempt, look: ServerLook): boolean {
   const slot = findSlot(look, name);
   const isTaken = slot === undefined || (slot.active && !running.has(`slot:${name}`));
-  switch (kind as ActionKind) {
+  switch (kind) {
     case 'create_physical_slot':
     case 'copy_from_template':
       return slot !== undefined;
@@ -478,6 +458,7 @@ function withOutcome(view: View, outcome: Outcome): View {
 function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>): Failure {
   const before = view.failures.get(keyOf(outcome.action));
   return {
+    attempt: attemptOf(outcome.action),
     count: (before?.count ?? 0) + 1,
     sinceMs: before?.sinceMs ?? view.nowMs,
     lastAtMs: view.nowMs,
@@ -488,18 +469,9 @@ function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>)
   };
 }
 
-/** No observation here shows the effect of these actions, so there is nothing to wait for. */
-const leavesNoTrace: ReadonlySet<ActionKind> = new Set([
-  'ask_failsafe',
-  'probe_slot',
-  'read_remote_slots',
-  'register_service',
-  'report_check',
-]);
-
 /** What must be observed before the action's lane is free again; null = nothing, or it was observed already. */
 function effectOf(view: View, outcome: Outcome): Unconfirmed | null {
-  if (outcome.kind === 'done' && leavesNoTrace.has(outcome.done.action.kind)) return null;
+  if (outcome.kind === 'done' && traitsOf(outcome.done.action.kind).leavesNoTrace === true) return null;
   const sinceMs = view.nowMs;
   const seenIndex = view.consul.keys?.index ?? 0;
   if (outcome.kind === 'failed' && outcome.failure.refused) {
@@ -534,6 +506,6 @@ function broken(before: Contact, nowMs: number, why: string): Contact {
   return { kind: 'broken', sinceMs: before.kind === 'broken' ? before.sinceMs : nowMs, why };
 }
 
-function filtered<V>(map: ReadonlyMap<string, V>, keep: (value: V, key: string) => boolean): ReadonlyMap<string, V> {
-  return new Map([...map].filter(([key, value]) => keep(value, key)));
+function filtered<K, V>(map: ReadonlyMap<K, V>, keep: (value: V) => boolean): ReadonlyMap<K, V> {
+  return new Map([...map].filter(([, value]) => keep(value)));
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { equal } from '../../base/equal.ts';
 import { describeError } from '../../base/errors.ts';
+import { within } from '../../base/waiting.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
 import type { ConfigDecoder } from '../../domain/config.ts';
 import type { ConsumerLogin } from '../../domain/consumer-login.ts';
@@ -13,7 +14,6 @@ import { senderCounts } from '../../domain/senders.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { DeclaredSlot } from '../../domain/slot.ts';
 import type { NewerFormat } from '../../domain/stored-format.ts';
-import { within } from '../../manage/watch/timeout.ts';
 import type { ManagedServer } from '../../postgres/managed-port.ts';
 import { LedgerError, type LocalServer, ServerError } from '../../postgres/port.ts';
 import type { Observation } from '../../turn/observation.ts';

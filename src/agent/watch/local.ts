@@ -1,5 +1,5 @@
 import { Observable, Subject, Subscription, throttle, timer } from 'rxjs';
-import { pause } from '../../manage/watch/timeout.ts';
+import { pause } from '../../base/waiting.ts';
 import type { VitalsAnswer } from '../../postgres/monitor-port.ts';
 import type { Observation } from '../../turn/observation.ts';
 import { type Emit, hasNews, type LocalPlace, lookOnce, nothingRemembered } from './local-look.ts';

@@ -1,11 +1,26 @@
-import { Observable } from 'rxjs';
+import {
+  concatMap,
+  defer,
+  EMPTY,
+  expand,
+  filter,
+  finalize,
+  from,
+  ignoreElements,
+  map,
+  merge,
+  type Observable,
+  of,
+  tap,
+} from 'rxjs';
 import { backoffMs, type BackoffPolicy } from '../../base/backoff.ts';
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, momentOf } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
+import { pause } from '../../base/waiting.ts';
 import { type DecodeConfig, type Decoded, decodeKeys, sameContent } from '../../consul/codec.ts';
 import type { ScopeKeys } from '../../consul/keys.ts';
 import type { ConsulPort, PrefixRead } from '../../consul/port.ts';
-import { answerWithin, pause } from '../../manage/watch/timeout.ts';
+import { answerWithin } from '../../consul/waiting.ts';
 import type { Observation } from '../../turn/observation.ts';
 
 export interface PrefixWatch {
@@ -39,29 +54,105 @@ const longestPauseMs = 500;
 const doubtfulAfterMs = 1_000;
 const backoff: BackoffPolicy = { firstMs: 250, factor: 2, maxMs: 5_000 };
 
-type Emit = (observation: Observation) => void;
+/** Where the watch stands after an answer. */
+interface Step {
+  /** The index for the next read, which Consul holds until there is a newer one; 0 = it answers at once. */
+  readonly index: number;
+  readonly failures: number;
+  /** Wake-ups in a row that brought nothing. */
+  readonly empty: number;
+  /** The keys that were last emitted. */
+  readonly shown: Decoded | null;
+  /** Null = nothing was learnt, and the next read follows at once. */
+  readonly learnt: Observation | null;
+}
+
+const start: Step = { index: 0, failures: 0, empty: 0, shown: null, learnt: null };
 
 /**
- * Everything below the scope's prefix, followed with one blocking read at a time: `keys` when something is new,
+ * Everything below the scope's prefix, followed with one blocking query at a time: `keys` when something is new,
  * `consul_contact` when Consul answered and nothing is, `consul_trouble` when it did not answer. Never completes and
  * never errors, whatever Consul does; the request in flight is aborted when the subscriber leaves.
  */
 export function watchPrefix(watch: PrefixWatch): Observable<Observation> {
-  return new Observable((subscriber) => {
+  return defer(() => {
     const stop = new AbortController();
     const held = heldRead(watch, stop.signal);
-    follow(watch, held, (observation) => subscriber.next(observation), stop.signal).catch((bug: unknown) =>
-      subscriber.error(bug),
+    const observations$ = of(start).pipe(
+      expand((last) =>
+        pauseAfter(watch, last, held, stop.signal).pipe(
+          concatMap(() => query(watch, last.index, held)),
+          map((answer) => stepAfter(watch, last, answer)),
+        ),
+      ),
+      map(({ learnt }) => learnt),
+      filter((learnt) => learnt !== null),
     );
-    const doubts = watch.doubt$.subscribe({ next: () => held.renew(), error: (bug: unknown) => subscriber.error(bug) });
-    doubts.add(
-      watch.recovered$?.subscribe({ next: () => held.restart(), error: (bug: unknown) => subscriber.error(bug) }),
+    const resends$ = merge(
+      watch.doubt$.pipe(tap(() => held.renew())),
+      (watch.recovered$ ?? EMPTY).pipe(tap(() => held.restart())),
     );
-    return () => {
-      doubts.unsubscribe();
-      stop.abort();
-    };
+    return merge(observations$, resends$.pipe(ignoreElements())).pipe(finalize(() => stop.abort()));
   });
+}
+
+function pauseAfter(watch: PrefixWatch, last: Step, held: HeldRead, stop: AbortSignal): Observable<unknown> {
+  const { clock, random } = watch;
+  if (last.learnt === null) return of(null);
+  if (last.failures > 0) return from(pause(clock, backoffMs(backoff, last.failures, random()), stop, held.recovery()));
+  const pauseMs = Math.min(longestPauseMs, shortestPauseMs * 2 ** last.empty) + pauseJitterMs * random();
+  return last.learnt.kind === 'keys' && watch.isUrgent?.() === true ? of(null) : from(pause(clock, pauseMs, stop));
+}
+
+type Answer =
+  | { readonly kind: 'read'; readonly read: PrefixRead; readonly askedAtMs: number }
+  | { readonly kind: 'trouble'; readonly why: string }
+  /** The read was aborted in order to send it again. */
+  | { readonly kind: 'withdrawn' };
+
+/** One blocking query. Never rejects. */
+async function query(watch: PrefixWatch, index: number, held: HeldRead): Promise<Answer> {
+  const { consul, keys, clock, overdueMs, waitMs = usualWaitMs } = watch;
+  const [renewal, askedAtMs] = [held.begin(), clock.monotonicMs()];
+  // Without an index Consul answers at once; with one it adds up to a sixteenth to the wait.
+  const heldMs = index === 0 ? 0 : waitMs + waitMs / 16;
+  const overdue =
+    index === 0 || overdueMs === undefined ? null : clock.scheduler.schedule(() => held.renew(), heldMs + overdueMs);
+  try {
+    const read = await answerWithin(clock, marginMs + heldMs, renewal, (signal) =>
+      consul.readPrefix(keys.prefix, { index, waitMs, signal }),
+    );
+    return { kind: 'read', read, askedAtMs };
+  } catch (error) {
+    return renewal.aborted ? { kind: 'withdrawn' } : { kind: 'trouble', why: describeError(error) };
+  } finally {
+    overdue?.unsubscribe();
+  }
+}
+
+function stepAfter(watch: PrefixWatch, last: Step, answer: Answer): Step {
+  const { clock, waitMs = usualWaitMs } = watch;
+  // Consul may come back without its data, and would then hold a read with the old index for the whole wait.
+  if (answer.kind === 'withdrawn') return { ...last, index: 0, learnt: null };
+  const now = momentOf(clock);
+  if (answer.kind === 'trouble') {
+    const learnt: Observation = { ...now, kind: 'consul_trouble', why: answer.why };
+    return { ...last, index: 0, failures: last.failures + 1, learnt };
+  }
+  const { read, askedAtMs } = answer;
+  const isNewer = read.index > last.index;
+  const news = isNewer || last.index === 0 ? newsIn(watch, read, last.shown) : null;
+  // When a snapshot is restored, Consul ends a held read, and returns the keys from before. The next read would be
+  // held until somebody writes.
+  const isGivenUp = last.index > 0 && read.index === last.index && now.atMs - askedAtMs < waitMs;
+  return {
+    // The index is lower than before: Consul was restored or restarted, so what we know may be wrong. Start again.
+    index: read.index < last.index || isGivenUp ? 0 : read.index,
+    failures: 0,
+    empty: news === null && (isNewer || isGivenUp) ? last.empty + 1 : 0,
+    shown: news ?? last.shown,
+    learnt: news === null ? { ...now, kind: 'consul_contact' } : { ...now, kind: 'keys', keys: news.keys },
+  };
 }
 
 /** The read that Consul holds at the moment. */
@@ -99,75 +190,6 @@ function heldRead({ clock }: PrefixWatch, stop: AbortSignal): HeldRead {
     },
     recovery: () => (recovery = new AbortController()).signal,
   };
-}
-
-async function follow(watch: PrefixWatch, held: HeldRead, emit: Emit, stop: AbortSignal): Promise<void> {
-  const { clock, random, overdueMs, waitMs = usualWaitMs } = watch;
-  let index = 0;
-  let failures = 0;
-  /** Wake-ups in a row that brought nothing. */
-  let empty = 0;
-  let shown: Decoded | null = null;
-  for (;;) {
-    const renewal = held.begin();
-    const askedAtMs = clock.monotonicMs();
-    const overdue =
-      index === 0 || overdueMs === undefined
-        ? null
-        : clock.scheduler.schedule(() => held.renew(), waitMs + waitMs / 16 + overdueMs);
-    const answer = await ask(watch, index, renewal);
-    overdue?.unsubscribe();
-    if (stop.aborted) return;
-    if (answer.kind === 'trouble' && renewal.aborted) {
-      // If Consul has lost its data, it would hold a read with the old index again.
-      index = 0;
-      continue;
-    }
-    const learnt = { atMs: clock.monotonicMs(), wallMs: clock.wallMs() };
-    if (answer.kind === 'trouble') {
-      failures += 1;
-      // Consul may come back without its data, and an index higher than its own would block for the whole wait.
-      index = 0;
-      emit({ ...learnt, kind: 'consul_trouble', why: answer.why });
-      await pause(clock, backoffMs(backoff, failures, random()), stop, held.recovery());
-      continue;
-    }
-    failures = 0;
-    const { read } = answer;
-    const news: Decoded | null = read.index > index || index === 0 ? newsIn(watch, read, shown) : null;
-    if (news === null) emit({ ...learnt, kind: 'consul_contact' });
-    else {
-      shown = news;
-      emit({ ...learnt, kind: 'keys', keys: news.keys });
-    }
-    // When a snapshot is restored, Consul ends a held read, and returns the keys from before. The next read would be
-    // held until somebody writes.
-    const isGivenUp = index > 0 && read.index === index && learnt.atMs - askedAtMs < waitMs;
-    empty = news === null && (read.index > index || isGivenUp) ? empty + 1 : 0;
-    // The index is lower than before: Consul was restored or restarted, so what we know may be wrong. Start again.
-    index = read.index < index || isGivenUp ? 0 : read.index;
-    const pauseMs = Math.min(longestPauseMs, shortestPauseMs * 2 ** empty) + pauseJitterMs * random();
-    if (news === null || watch.isUrgent?.() !== true) await pause(clock, pauseMs, stop);
-  }
-}
-
-type Answer = { readonly kind: 'read'; readonly read: PrefixRead } | { readonly kind: 'trouble'; readonly why: string };
-
-async function ask(
-  { consul, keys, clock, waitMs = usualWaitMs }: PrefixWatch,
-  index: number,
-  renewal: AbortSignal,
-): Promise<Answer> {
-  // Without an index Consul answers at once; with one it adds up to a sixteenth to the wait.
-  const limitMs = marginMs + (index === 0 ? 0 : waitMs + waitMs / 16);
-  try {
-    const read = await answerWithin(clock, limitMs, renewal, (signal) =>
-      consul.readPrefix(keys.prefix, { index, waitMs, signal }),
-    );
-    return { kind: 'read', read };
-  } catch (error) {
-    return { kind: 'trouble', why: describeError(error) };
-  }
 }
 
 /** The decoded read if it differs from the last one that was shown; null = it is the same. */

@@ -2,11 +2,11 @@ import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { type ConsulPort, type SessionSpec, TtlRefusedError } from '../../consul/port.ts';
 import { createOnAllowedNode } from '../../consul/session-node.ts';
+import { answerWithin } from '../../consul/waiting.ts';
 import { anySite } from '../../domain/hints/site.ts';
 import { leaseSeconds } from '../../domain/lead.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
-import { answerWithin } from '../../manage/watch/timeout.ts';
 
 /** A session that Consul made for us. Times are monotonic milliseconds. */
 export interface HeldSession {

@@ -2,8 +2,8 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { pipeline } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
+import { pause } from '../../base/waiting.ts';
 import { formatAddress, type HostPort } from '../../config/address.ts';
-import { pause } from '../../manage/watch/timeout.ts';
 import { ping } from '../../postgres/monitor/ping.ts';
 import { type Destination, type Direction, isSame, type TargetRole } from './direction.ts';
 import { Caller, reach, socketOptions } from './sockets.ts';

@@ -1,6 +1,5 @@
 import { accessFile, type AccessOptions } from '../../config/cluster-access.ts';
 import { serversInLists, type UrlAddress } from '../../domain/url.ts';
-import { type SourceState, sourceState } from '../../manage/postgres/sql/source-state.ts';
 import { chooseServer } from '../../postgres/connection/choose-server.ts';
 import { connect, type Connection } from '../../postgres/connection/client.ts';
 import type { Credentials } from '../../postgres/settings.ts';
@@ -8,6 +7,7 @@ import { agentConfig } from '../agent.ts';
 import { defaultConfigFile } from '../arguments/default-file.ts';
 import type { ClusterReading } from '../cluster.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { type SourceState, sourceState } from './source-state.ts';
 
 const timeouts = { connectTimeoutMs: 5_000, statementTimeoutMs: 10_000 };
 

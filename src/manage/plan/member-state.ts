@@ -1,3 +1,4 @@
+import { traitsOf } from '../../domain/action-table.ts';
 import type { ActionKind } from '../../domain/action.ts';
 import type { MemberRole } from '../../domain/cluster.ts';
 import { answeringServer, confirmedFault } from '../../turn/health.ts';
@@ -5,21 +6,6 @@ import { leadingTerm } from '../../turn/tenure.ts';
 import type { LocalView, View } from '../../turn/view.ts';
 import { activeReinitialize } from '../view/requests.ts';
 import { ownRole } from '../view/role.ts';
-
-/** Patroni's terms for a server's state during an action. */
-const whileRunning: Readonly<Partial<Record<ActionKind, string>>> = {
-  bootstrap: 'initializing new cluster',
-  clone: 'creating replica',
-  restore_data: 'creating replica',
-  bring_slots: 'creating replica',
-  remove_data: 'stopped',
-  rewind: 'running pg_rewind',
-  start_server: 'starting',
-  stop_server: 'stopping',
-  restart_server: 'restarting',
-  copy_slots: 'restarting',
-  start_after_copy: 'starting',
-};
 
 const copySteps: readonly ActionKind[] = ['clone', 'restore_data', 'start_server'];
 
@@ -34,7 +20,7 @@ export function managedState(view: View): string {
       ? copySteps.some((step) => view.failures.has(step))
       : view.failures.has('remove_data');
   if (reinitialize !== null && (action !== undefined || !hasFailed)) return 'creating replica';
-  const doing = action === undefined ? undefined : whileRunning[action];
+  const doing = action === undefined ? undefined : traitsOf(action).state;
   if (doing !== undefined) return doing;
   const { trouble } = view.local;
   if (answeringServer(view.local) !== null) return answeringState(view.local);

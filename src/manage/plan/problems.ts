@@ -1,5 +1,6 @@
 import { rescueHint } from '../../cluster/rescue-words.ts';
 import { rescueIn } from '../../cluster/rescue.ts';
+import type { ActionKind } from '../../domain/action.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import { foreignTimelineFix } from '../../domain/foreign-timeline.ts';
@@ -188,7 +189,8 @@ const timelineRefusal = /FATAL: +requested timeline \d+ (does not contain|is not
 
 function failureProblems(view: View): readonly Problem[] {
   const atWork = view.running.get('server')?.action.kind;
-  return Object.entries(failing).flatMap(([kind, [code, what, fix]]): readonly Problem[] => {
+  return (Object.keys(failing) as (keyof typeof failing)[]).flatMap((kind): readonly Problem[] => {
+    const [code, what, fix] = failing[kind];
     // If the server does not answer, its configuration need not be wrong.
     const failure = kind === 'configure_server' ? answeredFailure(view, kind) : (view.failures.get(kind) ?? null);
     // Data that can't be rewound is copied, so only the copy's success counts.
@@ -217,7 +219,7 @@ function failureProblems(view: View): readonly Problem[] {
 }
 
 /** The failures that no look at the running server clears. */
-function hasEnded(view: View, kind: string): boolean {
+function hasEnded(view: View, kind: ActionKind): boolean {
   if (kind === 'rewind') return freshLook(view.local) !== null;
   if (kind === 'promote') return failedPromotion(view) === null || freshLook(view.local)?.role === 'primary';
   return (kind === 'configure_server' || kind === 'stop_server') && !ongoingFailures(view).has(kind);

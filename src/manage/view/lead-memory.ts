@@ -1,7 +1,8 @@
 import { wallJumpMs } from '../../base/clock.ts';
 import { equal } from '../../base/equal.ts';
 import { currentStatus } from '../../cluster/members.ts';
-import { type Action, type ActionOf, type Done, isDone, letsWrite, type Outcome } from '../../domain/action.ts';
+import { letsWrite } from '../../domain/action-table.ts';
+import { type Action, type ActionOf, type Done, isDone, type Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { promiseOf } from '../../domain/commit-rule.ts';
 import type { DiskState, NotesOnDisk } from '../../domain/disk.ts';

@@ -1,4 +1,4 @@
-import { letsWrite } from '../../domain/action.ts';
+import { letsWrite } from '../../domain/action-table.ts';
 import type { Guard } from '../../domain/lead.ts';
 import { evictionLimit } from '../../domain/lease.ts';
 import { fenceMarginMs, heldTerm, leaseDeadlineMs, leaseMs, ownLease } from '../../turn/tenure.ts';

@@ -1,13 +1,13 @@
 import type { Plan } from '../../agent/plan/plan.ts';
 import { isRepeatedMessage } from '../../base/repeated-message.ts';
 import { timesIn } from '../../cluster/config.ts';
-import { type Action, type Done, isDone, type Outcome } from '../../domain/action.ts';
+import { traitsOf } from '../../domain/action-table.ts';
+import { type Action, type Attempt, type Done, isDone, type Outcome } from '../../domain/action.ts';
 import { codeOf, sentenceOf } from '../../domain/reason.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import type { View } from '../../turn/view.ts';
 import type { AgentEvent, ServerWork } from '../event/event.ts';
 import { isSaidAgain, settledMs } from '../event/loudness.ts';
-import { causeOf } from '../words/attempts.ts';
 
 /**
  * The events that follow from one outcome, and not from comparing two views: something was done, with this result.
@@ -163,22 +163,22 @@ export function failureEvents(
   { view: next, plan: { problems } }: FailureTurn,
 ): readonly AgentEvent[] {
   const events: AgentEvent[] = [];
-  for (const [action, failure] of next.failures) {
-    const was = before?.failures.get(action);
+  for (const [key, failure] of next.failures) {
+    const was = before?.failures.get(key);
     if (was?.count === failure.count && was.sinceMs === failure.sinceMs) continue;
     const ageMs = failure.lastAtMs - failure.sinceMs;
     const isNews = was === undefined || !isRepeatedMessage(was.message, failure.message);
     if (!isNews && !isSaidAgain(was.lastAtMs - was.sinceMs, ageMs)) continue;
-    const { message, sqlstate, count } = failure;
+    const { attempt: action, message, sqlstate, count } = failure;
     const isQuoted = problems.some(({ what }) => what.includes(message));
     // A problem is logged once, so a later change of its cause is logged here.
     const isNewCause = isNews && ageMs > settledMs;
     const isEcho = isQuoted ? !isNewCause : isToldOtherwise(next, action, { ageMs, sinceMs: failure.sinceMs });
     events.push({ kind: 'action_failed', action, message, sqlstate, count, ageMs, isEcho });
   }
-  for (const [action, { count, sinceMs }] of before?.failures ?? []) {
-    if (next.failures.has(action)) continue;
-    const isEcho = !told.has(action);
+  for (const [key, { attempt: action, count, sinceMs }] of before?.failures ?? []) {
+    if (next.failures.has(key)) continue;
+    const isEcho = !told.has(key);
     events.push({ kind: 'action_recovered', action, count, ageMs: next.nowMs - sinceMs, isEcho });
   }
   return events;
@@ -187,10 +187,10 @@ export function failureEvents(
 /** Whether the cause of the failure is reported separately: Consul or the server does not answer, or it is a problem. */
 function isToldOtherwise(
   { consul: { contact }, local, config }: View,
-  action: string,
+  action: Attempt,
   { ageMs, sinceMs }: { readonly ageMs: number; readonly sinceMs: number },
 ): boolean {
-  switch (causeOf(action)) {
+  switch (traitsOf(action.kind).told) {
     case 'consul':
       // If Consul has not answered since, its silence is about to be reported.
       return contact.kind === 'broken' || (contact.kind === 'good' && contact.atMs < sinceMs && ageMs < 60_000);

@@ -1,5 +1,6 @@
 import type { Plan, Turn } from '../../agent/plan/plan.ts';
 import { equal } from '../../base/equal.ts';
+import { traitsOf } from '../../domain/action-table.ts';
 import { type ClusterKeys, type GateReport, leaderName } from '../../domain/cluster.ts';
 import { isSameReason } from '../../domain/reason.ts';
 import { versionText } from '../../domain/version.ts';
@@ -12,7 +13,6 @@ import type { Contact, SessionState, View } from '../../turn/view.ts';
 import { isToldByLeader } from '../event/echo.ts';
 import type { AgentEvent } from '../event/event.ts';
 import { isSaidAgain, settledMs } from '../event/loudness.ts';
-import { causeOf } from '../words/attempts.ts';
 import { progressEvents } from '../words/operations.ts';
 import { configChanges } from './config-changes.ts';
 import { leaderEvents } from './leadership-events.ts';
@@ -63,7 +63,7 @@ function serverEvents(before: View | null, next: View): AgentEvent[] {
   // A managed server that was never seen running is about to be started.
   const isNew = next.self.ha === 'manage' && look === null && change?.kind === 'broken' && change.ageMs < settledMs;
   // If an action on the server fails, a problem already says why the server does not run.
-  const isTold = [...next.failures.keys()].some((action) => causeOf(action) === 'problem');
+  const isTold = [...next.failures.values()].some(({ attempt }) => traitsOf(attempt.kind).told === 'problem');
   const isOwn = isNew || isTold || isAtWork(next) || (before !== null && isAtWork(before));
   const isOtherTrouble = before?.local.contact.kind === 'broken' && before.local.trouble !== trouble;
   if (next.local.contact.kind === 'broken' && (change !== null || isOtherTrouble)) {

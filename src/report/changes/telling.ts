@@ -1,6 +1,7 @@
 import type { Turn } from '../../agent/plan/plan.ts';
 import { lastAliveAtMs } from '../../agent/view/records/outage.ts';
 import { noWitness, witnessAfter } from '../../agent/view/records/sightings.ts';
+import { attemptKey } from '../../domain/action.ts';
 import type { Left } from '../../domain/lead.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Gap } from '../../domain/slot.ts';
@@ -83,8 +84,8 @@ function nameOfLoss({ slot, from }: Gap): string {
 function stillFailing(before: ReadonlySet<string>, events: readonly AgentEvent[]): ReadonlySet<string> {
   const now = new Set(before);
   for (const event of events) {
-    if (event.kind === 'action_failed' && !event.isEcho && event.ageMs >= settledMs) now.add(event.action);
-    if (event.kind === 'action_recovered') now.delete(event.action);
+    if (event.kind === 'action_failed' && !event.isEcho && event.ageMs >= settledMs) now.add(attemptKey(event.action));
+    if (event.kind === 'action_recovered') now.delete(attemptKey(event.action));
   }
   return now;
 }

@@ -1,4 +1,4 @@
-import type { ActionKind } from '../../domain/action.ts';
+import type { ActionKind, Attempt } from '../../domain/action.ts';
 import type { SaidSlot, SaidVerdict } from '../../domain/check.ts';
 import type { Leaving, ServerLeft } from '../../domain/lead.ts';
 import type { CopiedSlot } from '../../domain/local.ts';
@@ -174,16 +174,15 @@ export interface EventKinds {
   action_done: { action: ActionKind; slot: string | null; tookMs: number };
   /** A transaction was refused because something changed meanwhile. */
   action_refused: { action: ActionKind; slot: string | null; why: string };
-  /** `action` is the key under which failures are counted (`keyOf`). */
   action_failed: {
-    action: string;
+    action: Attempt;
     message: string;
     sqlstate: string | null;
     count: number;
     ageMs: number;
     isEcho: boolean;
   };
-  action_recovered: { action: string; count: number; ageMs: number; isEcho: boolean };
+  action_recovered: { action: Attempt; count: number; ageMs: number; isEcho: boolean };
   held: { subject: string; code: string | null; why: string };
   /** The request in the key `failover` was taken out without being done. */
   handover_given_up: { why: string };

@@ -1,9 +1,10 @@
+import { traitsOf } from '../../domain/action-table.ts';
+import { type Attempt, attemptKey } from '../../domain/action.ts';
 import { textOf, withFixAsText } from '../../domain/hints/hint.ts';
 import type { Leaving, ServerLeft } from '../../domain/lead.ts';
 import type { ServerTrouble } from '../../domain/server.ts';
 import type { AgentEvent, EventKind, EventOf } from '../event/event.ts';
 import { settledMs } from '../event/loudness.ts';
-import { attemptOf } from './attempts.ts';
 import { beginningWords, endingWords, leadershipWords } from './leading.ts';
 import { progressText } from './operations.ts';
 import { plainObject } from './plain.ts';
@@ -146,11 +147,11 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     // Most actions that fail once succeed the next time.
     return unless(
       isEcho || ageMs < settledMs,
-      aging(ageMs, `${member} could not ${attemptOf(action)}${often}: ${message}`),
+      aging(ageMs, `${member} could not ${attemptText(action)}${often}: ${message}`),
     );
   },
   action_recovered: ({ action, count, ageMs, isEcho }, member) =>
-    unless(isEcho, info(`${member} was able to ${attemptOf(action)} after ${duration(ageMs)} and ${count} attempts`)),
+    unless(isEcho, info(`${member} was able to ${attemptText(action)} after ${duration(ageMs)} and ${count} attempts`)),
   held: ({ subject, why }) =>
     askedFor.has(subject) ? info(`The requested ${subject} is waiting: ${why}`) : debug(`Postponed ${subject}: ${why}`),
   wal_skip_degraded: ({ why }) =>
@@ -207,9 +208,6 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
     error(`REST request ${method} ${path} failed: ${message}. This is a bug in slotkeeper; please report it`),
 };
 
-/** The code of every event. */
-export const eventKinds: readonly string[] = Object.keys(table);
-
 const troubles: Readonly<Record<ServerTrouble, string | null>> = {
   not_running: 'it is not running',
   starting: 'it is starting',
@@ -218,6 +216,11 @@ const troubles: Readonly<Record<ServerTrouble, string | null>> = {
   timeout: null,
   other: null,
 };
+
+function attemptText({ kind, about }: Attempt): string {
+  const { what } = traitsOf(kind);
+  return about.length === 0 ? what : `${what} ${about.join('+')}`;
+}
 
 function since(ageMs: number): string {
   return ageMs < settledMs ? '' : `, for ${duration(ageMs)} now`;
@@ -251,9 +254,15 @@ export function wordsOf<K extends EventKind>(event: EventOf<K>, member: string):
 
 /** An event as the fields of a log line: positions as PostgreSQL prints them, whole numbers, and no unknown values. */
 export function fieldsOf(event: AgentEvent): Readonly<Record<string, unknown>> {
-  const { kind, ...fields } = 'problem' in event ? { ...event, problem: withFixAsText(event.problem) } : event;
+  const { kind, ...fields } = { ...event, ...asText(event) };
   const rounded = Object.entries(fields).map(([name, value]: readonly [string, unknown]) => {
     return [name, typeof value === 'number' ? Math.round(value) : value] as const;
   });
   return { event: kind, ...plainObject(Object.fromEntries(rounded)) };
+}
+
+/** The fields that the log has as text. */
+function asText(event: AgentEvent): object {
+  if (event.kind === 'action_failed' || event.kind === 'action_recovered') return { action: attemptKey(event.action) };
+  return 'problem' in event ? { problem: withFixAsText(event.problem) } : {};
 }

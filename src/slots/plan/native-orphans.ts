@@ -5,7 +5,7 @@ import { invalidationOf, type LogicalSlot, type Slot, tableSyncSlotPattern } fro
 import { walHolderName } from '../../domain/template.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { configOf, findSlot, isIgnored } from '../../turn/select.ts';
+import { configOf, findSlot, isIgnored, slotFailure } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { isConsumersOwn } from '../view/cluster-slots.ts';
 import { nativeOrphans } from '../view/native.ts';
@@ -37,7 +37,7 @@ export function planOrphans(view: View, look: ServerLook): readonly Intent[] {
  */
 function anchorAction(view: View, look: ServerLook, orphans: readonly Slot[]): Action | null {
   if (findSlot(look, walHolderName) !== undefined || !hasRoom(look, 1)) return null;
-  if (view.failures.has(`copy_from_template:${walHolderName}`)) return null;
+  if (slotFailure(view, 'copy_from_template', walHolderName) !== undefined) return null;
   const doomed = orphans.filter((slot) => slot.type === 'logical').filter((slot) => isDropped(view, slot));
   const [first, ...others] = doomed.filter(isWhole);
   if (first === undefined) return null;

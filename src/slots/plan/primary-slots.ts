@@ -11,7 +11,15 @@ import { type DeclaredSlot, invalidationOf, type LogicalSlot, type Slot } from '
 import { isTemplateName, templateName, templatePlugin } from '../../domain/template.ts';
 import { majorOf } from '../../domain/version.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { configOf, findSlot, freshLook, isIgnored, isTransient, physicalSlots } from '../../turn/select.ts';
+import {
+  configOf,
+  findSlot,
+  freshLook,
+  isIgnored,
+  isTransient,
+  physicalSlots,
+  slotFailure,
+} from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { matchesDeclaration, undeclaredSlots, unmetDeclarations } from '../view/declarations.ts';
 import { lastDropOf } from '../view/drop-records.ts';
@@ -213,7 +221,7 @@ export function declaredSlotProblems(view: View): readonly Problem[] {
     if (slot === undefined) {
       const reason = obstacle(view.config, look, name, declared);
       if (reason !== null) problems.push(reason);
-      const failure = view.failures.get(`create_logical_slot:${name}`);
+      const failure = slotFailure(view, 'create_logical_slot', name);
       if (failure !== undefined) problems.push(creationFailed(view.config, name, failure.message));
     } else if (slot.type !== 'logical' || !matchesDeclaration(slot, declared)) {
       problems.push(conflict(view.config, `${declared.plugin} in ${declared.database}`, slot));

@@ -1,3 +1,4 @@
+import type { Attempt } from '../../domain/action.ts';
 import { type Advice, hint } from '../../domain/hints/hint.ts';
 import { setParameter } from '../../domain/hints/site.ts';
 import { step } from '../../domain/hints/steps.ts';
@@ -34,12 +35,12 @@ export function gateProblems(view: View): readonly Problem[] {
 }
 
 function settingProblems(view: View, look: ServerLook): Problem[] {
-  const key = [...ongoingFailures(view).keys()].find(
-    (tried) => tried.startsWith('alter_settings:') && gateSettings.some((name) => tried.includes(name)),
-  );
+  const gateSettingsIn = ({ kind, about }: Attempt): readonly string[] =>
+    kind === 'alter_settings' ? gateSettings.filter((name) => about.includes(name)) : [];
+  const [key] = [...ongoingFailures(view)].find(([, { attempt }]) => gateSettingsIn(attempt).length > 0) ?? [];
   const failure = key === undefined ? null : answeredFailure(view, key);
-  if (key !== undefined && failure !== null) {
-    const names = gateSettings.filter((name) => key.includes(name));
+  if (failure !== null) {
+    const names = gateSettingsIn(failure.attempt);
     return [
       settingProblem(
         `could not be changed: ${failure.message}`,

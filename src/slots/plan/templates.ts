@@ -1,5 +1,6 @@
 import { currentStatus } from '../../cluster/members.ts';
-import { keyOf, laneOf } from '../../domain/action.ts';
+import { laneOf } from '../../domain/action-table.ts';
+import { keyOf } from '../../domain/action.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { decodingOf, type ServerLook } from '../../domain/server.ts';

@@ -1,4 +1,5 @@
-import { type Action, type ActionOf, keyOf, laneOf, type Outcome } from '../../domain/action.ts';
+import { laneOf } from '../../domain/action-table.ts';
+import { type Action, type ActionOf, keyOf, type Outcome } from '../../domain/action.ts';
 import type { SlotPosition } from '../../domain/slot.ts';
 import { findSlot } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';

@@ -1,7 +1,7 @@
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
-import { configOf } from '../../turn/select.ts';
+import { configOf, slotFailure } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { nativeSince } from './method.ts';
 
@@ -23,5 +23,5 @@ export function isToBeMarked(view: View, look: ServerLook, name: string): boolea
 export function isMarkedSoon(view: View, look: ServerLook, slot: LogicalSlot): boolean {
   if (slot.failover) return true;
   if (slot.active || invalidationOf(slot) !== null || !isToBeMarked(view, look, slot.name)) return false;
-  return !view.failures.has(`set_failover:${slot.name}`);
+  return slotFailure(view, 'set_failover', slot.name) === undefined;
 }

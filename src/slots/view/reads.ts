@@ -9,7 +9,7 @@ import type { Reason } from '../../domain/reason.ts';
 import { isAboutSession } from '../../domain/session-error.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { keepsFailing } from '../../turn/repeated-failures.ts';
-import { type FollowedSlot, followedSlots } from '../../turn/select.ts';
+import { type FollowedSlot, followedSlots, slotFailure } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 
 const usualPauseMs = 30_000;
@@ -25,7 +25,7 @@ const overdueMs = 5 * 60_000;
 /** Why the copy is not known to decode; null = it is. Only `decoding_fails` is evidence against it. */
 export function unreadBecause(view: View, copy: LogicalSlot): Reason | null {
   const kind = copy.synced ? 'probe_slot' : 'advance_logical_slot';
-  const failure = view.failures.size === 0 ? undefined : view.failures.get(`${kind}:${copy.name}`);
+  const failure = slotFailure(view, kind, copy.name);
   if (keepsFailing(failure)) {
     const { message, sqlstate, trouble } = failure;
     const isUnknown = trouble === 'timeout' || isAboutSession(sqlstate);

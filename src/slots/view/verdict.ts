@@ -20,6 +20,7 @@ import {
   isTransient,
   logicalSlots,
   physicalSlots,
+  slotFailure,
   slotsBesides,
 } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -261,7 +262,7 @@ function missingBecause(view: View, look: ServerLook, followed: FollowedSlot): R
       const error = skipped ?? (may === 'allowed' ? copyError : null);
       return { ...answer.why, code: 'older_than_template_waits', fileCopy: error === null ? may : { failed: error } };
     }
-    return failed(view.failures.get(`copy_from_template:${followed.name}`)?.message ?? null);
+    return failed(slotFailure(view, 'copy_from_template', followed.name)?.message ?? null);
   }
   if (skipped !== null) return failed(skipped);
   if (!mayRestartFor(view, look)) return { code: 'restart_not_allowed' };

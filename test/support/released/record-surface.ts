@@ -7,6 +7,7 @@ import { startCluster } from '../../sandbox/cluster.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { agentOf } from '../../suites/upgrade/agent-of.ts';
 import { untilReady } from '../cluster-state.ts';
+import { examples } from '../event-examples.ts';
 import { untilWhole } from '../managed-cluster.ts';
 import { commandFields, declaredSurface, restSurface, surfaceCluster } from '../surface.ts';
 
@@ -22,10 +23,9 @@ const subjectsOf = (kind: string): readonly string[] => [
 async function constantsOfRelease(): Promise<readonly string[]> {
   const load = (path: string): Promise<unknown> => import(join(dirname(program), path));
   const { exitCodes } = (await load('commands/exit-code.js')) as { exitCodes: Readonly<Record<string, number>> };
-  const { eventKinds } = (await load('report/words/wording.js')) as { eventKinds: readonly string[] };
   return [
     ...Object.entries(exitCodes).map(([name, status]) => `exit ${name} ${status}`),
-    ...eventKinds.map((kind) => `event ${kind}`),
+    ...Object.keys(examples).map((kind) => `event ${kind}`),
   ];
 }
 

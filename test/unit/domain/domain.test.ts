@@ -1,18 +1,23 @@
 import fc from 'fast-check';
-import type { ServerLook } from '../../../src/domain/server.ts';
-import { furthestOf } from '../../../src/domain/server.ts';
-import { aPrimaryLook, aStandbyLook, because } from '../../support/turns.ts';
 import { describe, expect, test } from 'vitest';
-import { keyOf, laneOf } from '../../../src/domain/action.ts';
+import { laneOf } from '../../../src/domain/action-table.ts';
+import { keyOf } from '../../../src/domain/action.ts';
 import { checkStateOf } from '../../../src/domain/check.ts';
 import { formatLsn, maxLsn, minLsn, parseLsn, snapshotFileName } from '../../../src/domain/lsn.ts';
+import { furthestOf, type ServerLook } from '../../../src/domain/server.ts';
 import { matchesFilter, matchesLike } from '../../../src/domain/slot-filter.ts';
-import type { SlotVerdict, Verdict } from '../../../src/domain/slot.ts';
-import { slotNameFromMemberName, slotNamePattern, tableSyncSlotPattern } from '../../../src/domain/slot.ts';
+import {
+  slotNameFromMemberName,
+  slotNamePattern,
+  type SlotVerdict,
+  tableSyncSlotPattern,
+  type Verdict,
+} from '../../../src/domain/slot.ts';
 import { tagsFrom } from '../../../src/domain/tags.ts';
 import { majorOf, versionText } from '../../../src/domain/version.ts';
 import { xidPrecedes, xidPrecedesOrEquals } from '../../../src/domain/xid.ts';
 import { assertProperty } from '../../support/property.ts';
+import { aPrimaryLook, aStandbyLook, because } from '../../support/turns.ts';
 
 describe('lsn', () => {
   const lsn = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });

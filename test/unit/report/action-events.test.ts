@@ -4,7 +4,7 @@ import type { Action, Outcome } from '../../../src/domain/action.ts';
 import type { Problem } from '../../../src/domain/problem.ts';
 import { eventsOf, failureEvents } from '../../../src/report/changes/action-events.ts';
 import type { View } from '../../../src/turn/view.ts';
-import { aFailure } from '../../support/situations.ts';
+import { aFailure, failuresOf } from '../../support/situations.ts';
 import { aPosition, aView, nowMs, nowWallMs, someKeys } from '../../support/turns.ts';
 
 const advance: Action = { kind: 'advance_logical_slot', slot: 'orders', database: 'shop', target: 0x4000n };
@@ -55,7 +55,7 @@ describe('a failure that repeats', () => {
       view = next;
     }
     expect(said).toMatchObject([
-      { action: 'advance_logical_slot:orders', count: 1, ageMs: 0, sqlstate: '58P01' },
+      { action: { kind: 'advance_logical_slot', about: ['orders'] }, count: 1, ageMs: 0, sqlstate: '58P01' },
       { message: 'another reason', count: 4 },
       { message: 'WAL segment 4 is missing', count: 5 },
       { count: 11, ageMs: 10_000 },
@@ -67,16 +67,23 @@ describe('a failure that repeats', () => {
   test('is over with the first success, with its number and age, and quietly where nobody was told', () => {
     const first = after(aView('beta'), failed('no'), nowMs);
     const second = after(first, failed('no'), nowMs + 2_000);
-    const recovered = { kind: 'action_recovered', action: 'advance_logical_slot:orders', count: 2, ageMs: 3_000 };
+    const recovered = {
+      kind: 'action_recovered',
+      action: { kind: 'advance_logical_slot', about: ['orders'] },
+      count: 2,
+      ageMs: 3_000,
+    };
     const over = after(second, done, nowMs + 3_000);
     expect(failuresSaid(noneTold, second, over)).toEqual([{ ...recovered, isEcho: true }]);
-    expect(failuresSaid(new Set([recovered.action]), second, over)).toEqual([{ ...recovered, isEcho: false }]);
+    expect(failuresSaid(new Set(['advance_logical_slot:orders']), second, over)).toEqual([
+      { ...recovered, isEcho: false },
+    ]);
   });
 
   test('of Consul, while that is away, or with a problem of its own, is an echo', () => {
     const away = aView('beta', {
       consul: { contact: { kind: 'broken', sinceMs: nowMs, why: 'no' }, keys: someKeys() },
-      failures: new Map([
+      failures: failuresOf([
         ['publish_member', failure],
         ['clone', failure],
         ['advance_logical_slot:orders', failure],
@@ -89,14 +96,14 @@ describe('a failure that repeats', () => {
     const saidWith = (heardAtMs: number) => {
       const consul = { contact: { kind: 'good', atMs: nowMs + heardAtMs }, keys: someKeys() } as const;
       const last = { ...failure, lastAtMs: nowMs + 10_000 };
-      return failuresSaid(noneTold, null, aView('beta', { consul, failures: new Map([['publish_member', last]]) }));
+      return failuresSaid(noneTold, null, aView('beta', { consul, failures: failuresOf([['publish_member', last]]) }));
     };
     expect([...saidWith(-1_000), ...saidWith(3_000)]).toMatchObject([{ isEcho: true }, { isEcho: false }]);
   });
 
   test('that a problem quotes is told with what mends it, and not once more', () => {
     const refused = { ...failure, message: 'permission denied to set parameter "hot_standby_feedback"' };
-    const view = aView('beta', { failures: new Map([['set_feedback', refused]]) });
+    const view = aView('beta', { failures: failuresOf([['set_feedback', refused]]) });
     const what = `hot_standby_feedback is off and could not be enabled: ${refused.message}`;
     const problem = { code: 'hot_standby_feedback', severity: 'error', what, fix: null } as const;
     expect(failuresSaid(noneTold, null, view)).toMatchObject([{ isEcho: false }]);
@@ -106,7 +113,7 @@ describe('a failure that repeats', () => {
   test('that the leader does not answer is told by its successor, unless it lasts', () => {
     const lasting = (forMs: number) => {
       const last = { ...failure, lastAtMs: nowMs + forMs };
-      return failuresSaid(noneTold, null, aView('beta', { failures: new Map([['compare_wal', last]]) }));
+      return failuresSaid(noneTold, null, aView('beta', { failures: failuresOf([['compare_wal', last]]) }));
     };
     expect([...lasting(15_000), ...lasting(60_000)]).toMatchObject([{ isEcho: true }, { isEcho: false }]);
   });

@@ -5,7 +5,7 @@ import { eventsBetween } from '../../../src/report/changes/events.ts';
 import type { AgentEvent } from '../../../src/report/event/event.ts';
 import type { Contact, SessionState, View } from '../../../src/turn/view.ts';
 import { aDisk } from '../../support/lead.ts';
-import { aFailure, withLook } from '../../support/situations.ts';
+import { aFailure, failuresOf, withLook } from '../../support/situations.ts';
 import { aKey, aMember, aPrimaryLook, aTurn, aView, because, nowMs, sessionOf, someKeys } from '../../support/turns.ts';
 
 const quiet: Partial<Plan> = { problems: [], holds: [] };
@@ -251,7 +251,7 @@ test('a server that can not be brought to run is told as a problem, and not as o
   const down = (atMs: number): Turn =>
     turn({
       nowMs: atMs,
-      failures: new Map([['clone', failure]]),
+      failures: failuresOf([['clone', failure]]),
       local: { ...local, contact, trouble: 'not_running' },
     });
   const [event] = eventsBetween(down(nowMs - 2_000), down(nowMs));

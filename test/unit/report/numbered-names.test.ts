@@ -4,7 +4,7 @@ import { isSameReason, type Reason } from '../../../src/domain/reason.ts';
 import { failureEvents } from '../../../src/report/changes/action-events.ts';
 import { problemEvents } from '../../../src/report/changes/problem-events.ts';
 import type { View } from '../../../src/turn/view.ts';
-import { aFailure } from '../../support/situations.ts';
+import { aFailure, failuresOf } from '../../support/situations.ts';
 import { aTurn, aView } from '../../support/turns.ts';
 
 const names = [
@@ -34,7 +34,9 @@ test.for(names)('problems of %s and %s appear and end separately', ([one, other]
 
 test.for(names)('a failure that moves from %s to %s is logged again', ([one, other]) => {
   const failing = (name: string, count: number): View =>
-    aView('beta', { failures: new Map([['clone', { ...aFailure(), count, message: `cannot connect to ${name}` }]]) });
+    aView('beta', {
+      failures: failuresOf([['clone', { ...aFailure(), count, message: `cannot connect to ${name}` }]]),
+    });
   const events = failureEvents(new Set(), failing(one, 1), { view: failing(other, 2), plan: { problems: [] } });
   expect(events).toHaveLength(1);
 });

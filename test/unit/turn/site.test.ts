@@ -25,7 +25,7 @@ import type { View } from '../../../src/turn/view.ts';
 import { anyManagedView } from '../../support/arbitrary-lead.ts';
 import { anyView } from '../../support/arbitrary-view.ts';
 import { aManagedSelf, leadConfig, managed, managedKeys, membersKey } from '../../support/lead.ts';
-import { aFailure, after, inTrouble, withLook, withSettings } from '../../support/situations.ts';
+import { aFailure, after, failuresOf, inTrouble, withLook, withSettings } from '../../support/situations.ts';
 import { aKey, aLogicalSlot, aStandbyLook, aStatus, aView, nowMs, someKeys } from '../../support/turns.ts';
 import { commandsIn } from '../../support/typed-fix.ts';
 
@@ -61,7 +61,7 @@ function misconfigured(views: fc.Arbitrary<View>): fc.Arbitrary<View> {
     const fault = { kind: 'storage_failed', detail: 'EIO', sinceMs: nowMs - 9_000 } as const;
     return {
       ...view,
-      failures: new Map([...view.failures, ...failed.map((key) => [key, aFailure()] as const)]),
+      failures: failuresOf([...view.failures, ...failed.map((key) => [key, aFailure()] as const)]),
       local: {
         ...view.local,
         look: look === null ? null : { ...look, settings: { ...look.settings, ...wrong } },

@@ -2,7 +2,6 @@ import { formatLsn, type Lsn } from '../../../domain/lsn.ts';
 import { isTemplateName } from '../../../domain/template.ts';
 import type { PrivateServer } from '../../../manage/postgres/server/private-server.ts';
 import { closeForWrites } from '../../../manage/postgres/server/writers.ts';
-import { endClients, hasChangesWaiting, moveToEnd } from '../../../manage/postgres/sql/drain.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { unlessTooMuchOutput } from '../../../postgres/connection/expected-error.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
@@ -11,6 +10,7 @@ import { endOfWal } from '../../../postgres/sql/skip-segment.ts';
 import { limitPeeks } from '../../../postgres/sql/temp-files.ts';
 import { type ConsumerSlot, consumerSlots } from '../../../postgres/sql/upgrade-facts.ts';
 import { dropSlot } from '../../../slots/postgres/sql/drop-slot.ts';
+import { endClients, hasChangesWaiting, moveToEnd } from './drain-statements.ts';
 import { inDatabase } from './in-database.ts';
 
 /** The position of each consumer, by slot. */

@@ -1,14 +1,9 @@
 import { type PrivateServer, withPrivateServer } from '../../../manage/postgres/server/private-server.ts';
-import {
-  advanceOrigin,
-  createOrigin,
-  type ReplicationOrigin,
-  replicationOrigins,
-} from '../../../manage/postgres/sql/replication-origins.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { inDatabase } from './in-database.ts';
 import { quietAndNew } from './new-cluster.ts';
+import { advanceOrigin, createOrigin, type ReplicationOrigin, replicationOrigins } from './replication-origins.ts';
 
 /** Read from a server that no client can reach, so that the positions match the data. */
 export function originsOf(

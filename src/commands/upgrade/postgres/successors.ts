@@ -1,9 +1,9 @@
 import type { Lsn } from '../../../domain/lsn.ts';
 import { withPrivateServer } from '../../../manage/postgres/server/private-server.ts';
-import { createSuccessor } from '../../../manage/postgres/sql/drain.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { type ConsumerSlot, consumerSlots } from '../../../postgres/sql/upgrade-facts.ts';
 import { passPositions } from '../../../postgres/wal/pass-positions.ts';
+import { createSuccessor } from './drain-statements.ts';
 import { inDatabase } from './in-database.ts';
 import { quietAndNew } from './new-cluster.ts';
 

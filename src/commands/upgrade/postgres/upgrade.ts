@@ -19,7 +19,6 @@ import {
 import { type PrivateServer, withPrivateServer } from '../../../manage/postgres/server/private-server.ts';
 import { stopServer } from '../../../manage/postgres/server/run-server.ts';
 import { stopFast, stopImmediately } from '../../../manage/postgres/server/stop-server.ts';
-import type { ReplicationOrigin } from '../../../manage/postgres/sql/replication-origins.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import type { StartEnvironment } from '../../../postgres/control/start-environment.ts';
@@ -45,6 +44,7 @@ import { makeNewCluster, type NewCluster, type Original, quiet } from './new-clu
 import { openServer } from './open-server.ts';
 import { carryOrigins, originsOf } from './origins.ts';
 import { type PgUpgrade, runPgUpgrade } from './pg-upgrade.ts';
+import type { ReplicationOrigin } from './replication-origins.ts';
 import { withSources } from './setting-sources.ts';
 import { makeSuccessors } from './successors.ts';
 

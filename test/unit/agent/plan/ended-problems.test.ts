@@ -4,7 +4,7 @@ import type { Problem, ProblemCode } from '../../../../src/domain/problem.ts';
 import { waitEvents } from '../../../../src/report/changes/waits.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { managed } from '../../../support/lead.ts';
-import { aFailure, after, inTrouble } from '../../../support/situations.ts';
+import { aFailure, after, failuresOf, inTrouble } from '../../../support/situations.ts';
 import { aKey, aTurn, aView, nowMs, someKeys } from '../../../support/turns.ts';
 
 const codesOf = (view: View): readonly string[] => problemsOf(view).map(({ code }) => code);
@@ -17,13 +17,13 @@ test.for([
   ['promote', 'promotion_failed', 30_000],
 ] as const)('a failure of %s is no problem once the action is no longer attempted', ([action, code, afterMs]) => {
   const failed = (agoMs: number): View =>
-    managed('beta', { view: { failures: new Map([[action, aFailure({ lastAtMs: nowMs - agoMs })]]) } });
+    managed('beta', { view: { failures: failuresOf([[action, aFailure({ lastAtMs: nowMs - agoMs })]]) } });
   expect(codesOf(failed(1_000))).toContain(code);
   expect(codesOf(failed(afterMs))).not.toContain(code);
 });
 
 test('a new cluster configuration ends the back-off of a failed configuration', () => {
-  const view = aView('beta', { failures: new Map([['configure_server', aFailure({ count: 9 })]]) });
+  const view = aView('beta', { failures: failuresOf([['configure_server', aFailure({ count: 9 })]]) });
   const keys = someKeys({ index: 101, config: aKey(view.config, { modifyIndex: 101 }) });
   expect(after(view, [{ kind: 'keys', keys }]).failures.get('configure_server')?.count).toBe(1);
 });

@@ -4,7 +4,8 @@ import { plan } from '../../../../src/agent/plan/plan.ts';
 import { fold } from '../../../../src/agent/view/fold.ts';
 import { equal } from '../../../../src/base/equal.ts';
 import { currentStatus } from '../../../../src/cluster/members.ts';
-import { type Action, type ActionKind, keyOf, laneOf } from '../../../../src/domain/action.ts';
+import { laneOf } from '../../../../src/domain/action-table.ts';
+import { type Action, type ActionKind, keyOf } from '../../../../src/domain/action.ts';
 import {
   invalidationOf,
   type LogicalSlot,

@@ -20,7 +20,7 @@ import {
   membersKey,
   vacantKeys,
 } from '../../../support/lead.ts';
-import { actionsOf, aFailure, after, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, aFailure, after, failuresOf, kindsOf } from '../../../support/situations.ts';
 import { aKey, nowMs } from '../../../support/turns.ts';
 
 const postgresql = { ...defaultConfig.lead.postgresql, usePgRewind: true, removeDataOnRewindFailure: true };
@@ -29,7 +29,7 @@ const formerPrimary = (timeline = 1): Extract<DiskState, { kind: 'cluster' }> =>
   aDisk({ timeline, checkpointLsn: 0x5000n });
 const failing = (view: View, action: string, trouble: ServerTrouble | null): View => ({
   ...view,
-  failures: new Map([[action, aFailure({ trouble, count: 9, lastAtMs: nowMs - 100_000 })]]),
+  failures: failuresOf([[action, aFailure({ trouble, count: 9, lastAtMs: nowMs - 100_000 })]]),
 });
 
 describe('data is removed only on evidence', () => {
@@ -51,7 +51,7 @@ describe('data is removed only on evidence', () => {
 
   const rewindProblems = (view: View, trouble: ServerTrouble) => {
     const failure = aFailure({ trouble, count: 9, sinceMs: nowMs - 100_000, lastAtMs: nowMs - 1_000 });
-    const problems = leadProblems({ ...view, failures: new Map([['rewind', failure]]) });
+    const problems = leadProblems({ ...view, failures: failuresOf([['rewind', failure]]) });
     return problems.filter(({ code }) => code === 'rewind_failed');
   };
 

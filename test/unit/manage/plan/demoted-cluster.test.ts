@@ -18,7 +18,7 @@ import {
   membersKey,
   term,
 } from '../../../support/lead.ts';
-import { actionsOf, aFailure, after, done, holdOf, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, aFailure, after, done, failuresOf, holdOf, kindsOf } from '../../../support/situations.ts';
 import { aKey, nowMs, sessionOf, systemIdentifier } from '../../../support/turns.ts';
 
 /** A cluster that `alpha` was the primary of was made a standby cluster of another one, which left it at 0/4000. */
@@ -42,7 +42,7 @@ const ended = (timeline: number, lsn: bigint): TimelineSwitch => ({ timeline, ls
 const left = { timeline: 2, switches: [ended(1, 0x4000n)], isPrimary: true, beganHere: null };
 const readAgo = (agoMs: number, line: RemoteLine = left) => ({ data: { remoteLine: { line, atMs: nowMs - agoMs } } });
 const failed = (action: string): Partial<View> => ({
-  failures: new Map([[action, aFailure({ message: 'no route' })]]),
+  failures: failuresOf([[action, aFailure({ message: 'no route' })]]),
 });
 const wrote = { member: 'alpha', systemIdentifier, term };
 

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
 import { fold } from '../../../../src/agent/view/fold.ts';
-import { letsWrite } from '../../../../src/domain/action.ts';
+import { letsWrite } from '../../../../src/domain/action-table.ts';
 import type { FailsafeAnswer } from '../../../../src/domain/failsafe.ts';
 import { fenceMarginMs, leadingTerm } from '../../../../src/turn/tenure.ts';
 import type { View } from '../../../../src/turn/view.ts';

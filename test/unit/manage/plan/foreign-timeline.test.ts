@@ -4,7 +4,7 @@ import { describeForeignTimeline, foreignTimelineFix } from '../../../../src/dom
 import { planPendingWal } from '../../../../src/manage/plan/pending-wal.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { managed, managedKeys } from '../../../support/lead.ts';
-import { aFailure, after, done } from '../../../support/situations.ts';
+import { aFailure, after, done, failuresOf } from '../../../support/situations.ts';
 import { aKey, aMember, aPrimaryLook, nowMs } from '../../../support/turns.ts';
 
 /** Whether a primary checks its archive so long after the last check. */
@@ -24,7 +24,7 @@ test('a primary that archives checks its archive rarely, and soon while a member
 });
 
 const failing = (name: string, action: string, message: string): View =>
-  managed(name, { view: { failures: new Map([[action, aFailure({ lastAtMs: nowMs, message })]]) } });
+  managed(name, { view: { failures: failuresOf([[action, aFailure({ lastAtMs: nowMs, message })]]) } });
 
 test('a foreign timeline in the archive is an error of the primary', () => {
   const message = describeForeignTimeline({ name: '00000002.history', forkedAt: 1n });

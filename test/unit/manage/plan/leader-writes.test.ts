@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
-import { laneOf } from '../../../../src/domain/action.ts';
+import { laneOf } from '../../../../src/domain/action-table.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aRequest, leadConfig, managed, managedKeys } from '../../../support/lead.ts';
 import { declared } from '../../../support/situations.ts';

@@ -6,7 +6,7 @@ import type { RemoteSlots } from '../../../../src/domain/remote-slots.ts';
 import { statusChange, wantedStatus } from '../../../../src/slots/plan/status.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { leadConfig, managed, managedKeys, membersKey } from '../../../support/lead.ts';
-import { actionsOf, aFailure, after, aStatusWith, done, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, aFailure, after, aStatusWith, done, failuresOf, kindsOf } from '../../../support/situations.ts';
 import {
   aKey,
   aLogicalSlot,
@@ -60,7 +60,7 @@ describe('the leader of a standby cluster without follow_slots', () => {
   test('seldom asks a server that does not let it in, and this is no problem', () => {
     const refused = (agoMs: number) => {
       const at = { sinceMs: nowMs - agoMs, lastAtMs: nowMs - agoMs };
-      return leading(null, new Map([['read_remote_slots', aFailure({ sqlstate: '28000', ...at })]]));
+      return leading(null, failuresOf([['read_remote_slots', aFailure({ sqlstate: '28000', ...at })]]));
     };
     expect(kindsOf(refused(59_000))).not.toContain('read_remote_slots');
     expect(plan(refused(59_000)).problems.map(({ code }) => code)).not.toContain('remote_slots');

@@ -24,7 +24,7 @@ import {
   withBidRead,
   withLead,
 } from '../../../support/lead.ts';
-import { holdOf, kindsOf, later } from '../../../support/situations.ts';
+import { failuresOf, holdOf, kindsOf, later } from '../../../support/situations.ts';
 import { aKey, aMember, aStatus, nowMs, systemIdentifier } from '../../../support/turns.ts';
 
 type Pieces = NonNullable<Parameters<typeof managed>[1]>;
@@ -156,7 +156,7 @@ describe('L10: a leader that has stopped fencing', () => {
 describe('L8: a former leader whose server is down', () => {
   const failures = (count: number): Partial<View> => {
     const failure = { count, sinceMs: nowMs, lastAtMs: nowMs, message: 'no', sqlstate: null, trouble: null };
-    return { failures: new Map([['start_server', failure]]) };
+    return { failures: failuresOf([['start_server', failure]]) };
   };
   const recovering = (idleSinceMs: number | null): Pieces => {
     const probe = { processes: 'server', accepts: false, identity: null } as const;

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { fold } from '../../../../src/agent/view/fold.ts';
 import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
-import type { Failure, View } from '../../../../src/turn/view.ts';
+import type { View } from '../../../../src/turn/view.ts';
 import { aTerm, leadConfig, managed, managedKeys } from '../../../support/lead.ts';
-import { actionsOf, aFailure, holdOf, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, aFailure, failuresOf, holdOf, kindsOf } from '../../../support/situations.ts';
 import { aKey, aStatus, nowMs, nowWallMs, sessionOf } from '../../../support/turns.ts';
 
 const own = aTerm({ term: 40, leader: 'beta', timeline: null });
@@ -14,9 +14,9 @@ function elected(keys: Partial<ClusterKeys> = {}, over: Parameters<typeof manage
   return managed('beta', { keys: managedKeys({ leader, terms: aKey([aTerm(), own]), ...keys }), ...over });
 }
 
-function promotionFailed(agoMs: number): ReadonlyMap<string, Failure> {
+function promotionFailed(agoMs: number): View['failures'] {
   const lastAtMs = nowMs - agoMs;
-  return new Map([['promote', aFailure({ sinceMs: lastAtMs, lastAtMs })]]);
+  return failuresOf([['promote', aFailure({ sinceMs: lastAtMs, lastAtMs })]]);
 }
 
 describe('a promotion', () => {

@@ -10,7 +10,7 @@ import { statusChange, wantedStatus } from '../../../../src/slots/plan/status.ts
 import { freshLook } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { leadConfig, managed, managedKeys, memberKeyOf, membersKey } from '../../../support/lead.ts';
-import { actionsOf, aFailure, after, done, holdOf, kindsOf, later } from '../../../support/situations.ts';
+import { actionsOf, aFailure, after, done, failuresOf, holdOf, kindsOf, later } from '../../../support/situations.ts';
 import {
   aKey,
   aLedger,
@@ -144,7 +144,7 @@ describe('the leader of a standby cluster with follow_slots', () => {
   test('says what to do when the slots can not be read, and speaks of a promotion only where nobody answers', () => {
     const fixAfter = (ms: number, sqlstate: string | null) => {
       const last = aFailure({ sinceMs: nowMs - ms, sqlstate });
-      const problem = remoteSlotsProblem({ ...leading(null), failures: new Map([['read_remote_slots', last]]) });
+      const problem = remoteSlotsProblem({ ...leading(null), failures: failuresOf([['read_remote_slots', last]]) });
       return textOf(problem?.fix ?? null) ?? undefined;
     };
     expect(fixAfter(10_000, null)).toBeUndefined();

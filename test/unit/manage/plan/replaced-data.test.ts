@@ -25,7 +25,7 @@ import {
   withBidRead,
   withLead,
 } from '../../../support/lead.ts';
-import { actionsOf, after, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, after, failuresOf, kindsOf } from '../../../support/situations.ts';
 import { aKey, aMember, aPrimaryLook, nowMs, sessionOf } from '../../../support/turns.ts';
 
 const strict = leadConfig({ synchronousMode: true, synchronousModeStrict: true });
@@ -169,7 +169,7 @@ describe('the leader', () => {
 
     test.each(['publish_status', 'publish_sync'])('writes the keys apart after %s has failed', (kind) => {
       const failure = { count: 1, sinceMs: 0, lastAtMs: nowMs - 5_000, message: 'no', sqlstate: null, trouble: null };
-      const view = { ...moved, failures: new Map([[kind, failure]]) };
+      const view = { ...moved, failures: failuresOf([[kind, failure]]) };
       expect(written(view)?.data?.get('beta')?.position).toBe(0x4200n);
       expect(actionsOf(view, 'publish_status').map(({ listed }) => listed)).toEqual([undefined]);
     });

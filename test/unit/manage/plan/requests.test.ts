@@ -11,7 +11,7 @@ import { mayStart } from '../../../../src/slots/plan/may-start.ts';
 import type { RequestMemory } from '../../../../src/turn/lead-state.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { emptyServerPlan } from '../../../support/lead.ts';
-import { aFailure } from '../../../support/situations.ts';
+import { aFailure, failuresOf } from '../../../support/situations.ts';
 import { aSelf, aView, nowMs, someKeys } from '../../../support/turns.ts';
 
 const plan = emptyServerPlan;
@@ -147,7 +147,7 @@ test('who waits for a fresh copy is told when its server can not be started, and
   const view = down(copying, null);
   expect(managedState(view)).toBe('creating replica');
   const failure = aFailure({ message: 'no such library' });
-  const failed = { ...view, failures: new Map([['start_server', failure]]) };
+  const failed = { ...view, failures: failuresOf([['start_server', failure]]) };
   expect(managedState(failed)).toBe('start failed');
   const action: Action = { kind: 'start_server', plan, term: null };
   const again = { ...failed, running: new Map([['server', { action, sinceMs: nowMs }]]) };
@@ -163,7 +163,7 @@ test("the source of a copy must have the cluster's identifier and the leader's t
 });
 
 test('only a copy for reinit may delete former files, and it does not wait for the back-off of earlier ones', () => {
-  const failures = new Map([['clone', aFailure({ count: 9, lastAtMs: nowMs - 1 })]]);
+  const failures = failuresOf([['clone', aFailure({ count: 9, lastAtMs: nowMs - 1 })]]);
   const copyOf = (requests: Partial<RequestMemory>): unknown => {
     const view = asked('beta', requests, { failures });
     const [intent] = copyLeader(view, plan);

@@ -23,6 +23,7 @@ import {
   actionsOf,
   aFailure,
   done,
+  failuresOf,
   after as fromThen,
   holdOf,
   kindsOf,
@@ -72,7 +73,7 @@ describe('where there is no data', () => {
   });
 
   test('a bootstrap that failed is left to others for a while', () => {
-    const failures = new Map([['bootstrap', aFailure({ lastAtMs: nowMs - 100 })]]);
+    const failures = failuresOf([['bootstrap', aFailure({ lastAtMs: nowMs - 100 })]]);
     const ours = { ...none, initialize: aKey('', { session: sessionOf('gamma') }) };
     expect(serverOf(empty(ours, { view: { failures } }))).toEqual(['give_up_initialize']);
     expect(serverOf(empty(none, { view: { failures } }))).toEqual([]);
@@ -81,7 +82,7 @@ describe('where there is no data', () => {
   test('a copy that failed since its source died is tried again before anybody is woken', () => {
     const failedAgo = (ms: number): readonly string[] => {
       const failure = aFailure({ sinceMs: nowMs - ms });
-      return problemsOf(empty(managedKeys(), { view: { failures: new Map([['clone', failure]]) } })).map(
+      return problemsOf(empty(managedKeys(), { view: { failures: failuresOf([['clone', failure]]) } })).map(
         ({ code }) => code,
       );
     };
@@ -91,7 +92,7 @@ describe('where there is no data', () => {
 
   test('a copy that the source refuses three times is reported at once, with the remedy', () => {
     const fixAfter = (count: number, message: string): string | null | undefined => {
-      const failures = new Map([['clone', aFailure({ sinceMs: nowMs - 4_000, count, message })]]);
+      const failures = failuresOf([['clone', aFailure({ sinceMs: nowMs - 4_000, count, message })]]);
       return problemsOf(empty(managedKeys(), { view: { failures } }))
         .map(withFixAsText)
         .find(({ code }) => code === 'clone_failed')?.fix;
@@ -116,7 +117,7 @@ describe('where there is no data', () => {
     'a configuration is at fault where it was refused, not where the server gave no answer: %s',
     (trouble, isFault) => {
       const failure = aFailure({ sinceMs: nowMs - 60_000, trouble });
-      const view = managed('beta', { view: { failures: new Map([['configure_server', failure]]) } });
+      const view = managed('beta', { view: { failures: failuresOf([['configure_server', failure]]) } });
       expect(problemsOf(view).some(({ code }) => code === 'configuration_failed')).toBe(isFault);
     },
   );
@@ -137,7 +138,7 @@ describe('where there is no data', () => {
     });
     const codes = (view: View): readonly string[] => problemsOf(view).map(({ code }) => code);
     expect(codes(stopped)).toContain('no_leader');
-    expect(codes({ ...stopped, failures: new Map([['start_server', failure]]) })).toEqual(['server_start_failed']);
+    expect(codes({ ...stopped, failures: failuresOf([['start_server', failure]]) })).toEqual(['server_start_failed']);
   });
 
   test('an agent that may make no cluster makes none', () => {

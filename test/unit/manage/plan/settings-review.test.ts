@@ -5,7 +5,7 @@ import { leadProblems } from '../../../../src/manage/plan/problems.ts';
 import { wantedServerPlan } from '../../../../src/manage/plan/server-plan.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aDisk, down, managed, withConfig, withLead } from '../../../support/lead.ts';
-import { actionsOf, aFailure, after, done, kindsOf } from '../../../support/situations.ts';
+import { actionsOf, aFailure, after, done, failuresOf, kindsOf } from '../../../support/situations.ts';
 import { aStandbyLook, nowMs } from '../../../support/turns.ts';
 
 const objections = [{ code: 'settings_reverted', what: 'huge_pages' }] as const;
@@ -30,7 +30,7 @@ test.each(Object.keys(standbyMinimumLabels))('the files are written again while 
 });
 
 test('the files are written again when a failed change is taken back', () => {
-  const failures = new Map([['configure_server', aFailure({ lastAtMs: nowMs - 60_000 })]]);
+  const failures = failuresOf([['configure_server', aFailure({ lastAtMs: nowMs - 60_000 })]]);
   expect(modes({ ...seen({}), failures })).toEqual(['apply']);
 });
 
@@ -49,7 +49,7 @@ test('a failed start after a slot copy is followed by a managed start, which can
   const disk = aDisk({ state: 'shut down in recovery' }, { isStandby: true, term: null });
   const view = managed('beta', { local: { ...down(disk), copyInterrupted: true } });
   const starts = (lastAtMs: number): readonly string[] =>
-    kindsOf({ ...view, failures: new Map([['start_after_copy', aFailure({ lastAtMs })]]) }).filter((kind) =>
+    kindsOf({ ...view, failures: failuresOf([['start_after_copy', aFailure({ lastAtMs })]]) }).filter((kind) =>
       kind.startsWith('start_'),
     );
   expect(starts(nowMs - 600_000)).toEqual(['start_after_copy']);

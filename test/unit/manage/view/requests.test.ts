@@ -15,6 +15,7 @@ import {
   after,
   anActionFailure,
   done,
+  failuresOf,
   later,
   type Undated,
   withLook,
@@ -284,7 +285,7 @@ describe('a fresh copy', () => {
     const first = managed('beta', {
       running: new Map([['server', { action: { kind, source } as Action, sinceMs: nowMs }]]),
     });
-    const retry = { ...first, failures: new Map([[kind, aFailure()]]) };
+    const retry = { ...first, failures: failuresOf([[kind, aFailure()]]) };
     expect(outcomeOf(asked(first, reinitialize))?.kind).toBe('refused');
     expect(outcomeOf(asked(retry, reinitialize))?.kind).toBe(duringRetry);
   });

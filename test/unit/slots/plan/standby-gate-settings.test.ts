@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
-import { keyOf, laneOf } from '../../../../src/domain/action.ts';
+import { laneOf } from '../../../../src/domain/action-table.ts';
+import { keyOf } from '../../../../src/domain/action.ts';
 import { textOf, withFixAsText } from '../../../../src/domain/hints/hint.ts';
 import type { ServerSettings } from '../../../../src/domain/server.ts';
 import { gateReport, gateToEmpty } from '../../../../src/slots/plan/standby-gate.ts';

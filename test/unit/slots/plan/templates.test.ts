@@ -12,6 +12,7 @@ import {
   aFailure,
   after,
   done,
+  failuresOf,
   holdOf,
   kindsOf,
   later,
@@ -310,7 +311,7 @@ describe('a slot made from a template', () => {
   });
 
   test('names the error of a file copy that has failed', () => {
-    const failures = new Map([['copy_slots', aFailure({ message: 'password authentication failed' })]]);
+    const failures = failuresOf([['copy_slots', aFailure({ message: 'password authentication failed' })]]);
     const view = standby({ ...old, config: auto({ restart: 'allow' }) });
     expect(verdictsOf({ ...view, failures })).toMatchObject([
       { verdict: { reason: { cause: { fileCopy: { failed: 'password authentication failed' } } } } },

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { oneRow, type Statement } from '../../../postgres/connection/statement.ts';
+import { oneRow, type Statement } from '../../postgres/connection/statement.ts';
 
 /** What decides whether another server can stream from this one. */
 export interface SourceState {

@@ -1,5 +1,7 @@
-import type { Clock } from '../../base/clock.ts';
-import { ConsulError } from '../../consul/port.ts';
+import type { Clock } from './clock.ts';
+
+/** Aborting without a reason creates an error with a stack each time, which costs more than most calls. */
+const over = 'over';
 
 /** Resolves after `ms` (null = no limit), or as soon as one of the signals is aborted. Never rejects. */
 export function pause(clock: Clock, ms: number | null, ...signals: readonly AbortSignal[]): Promise<void> {
@@ -14,9 +16,6 @@ export function pause(clock: Clock, ms: number | null, ...signals: readonly Abor
     for (const signal of signals) signal.addEventListener('abort', over, { once: true });
   });
 }
-
-/** Aborting without a reason creates an error with a stack each time, which costs more than most calls. */
-const over = 'over';
 
 /**
  * Runs one call for at most `limitMs` on the agent's clock, or until `signal` is aborted; then the call is aborted and
@@ -55,16 +54,4 @@ export function within<T>(
 /** A call that throws before it has a promise is one that rejects. */
 async function begun<T>(call: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
   return call(signal);
-}
-
-/** One call to Consul: ConsulError when it is given up. */
-export function answerWithin<T>(
-  clock: Clock,
-  limitMs: number,
-  signal: AbortSignal,
-  call: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  return within(clock, limitMs, signal, call, (stopped) => {
-    return new ConsulError(stopped ? 'stopped' : `no answer from Consul within ${Math.round(limitMs)} ms`, null);
-  });
 }
