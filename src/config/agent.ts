@@ -1,11 +1,15 @@
 import type { Ha, Tags } from '../domain/config.ts';
 import type { Problem } from '../domain/problem.ts';
+import { namesCluster, readDocument } from './document.ts';
 import type { Environment, GivenSetting } from './environment.ts';
+import { withExcuses } from './excuses.ts';
 import {
+  type About,
   anything,
   child,
   choice,
   described,
+  type Field,
   isAbsent,
   isMap,
   object,
@@ -18,25 +22,21 @@ import {
   unused,
   valueAt,
   wrong,
-  type About,
-  type Field,
 } from './field.ts';
-import { namesCluster, readDocument } from './document.ts';
 import { namespace, scopeName, segment } from './names.ts';
 import { besidePatroni, bootstrapNote, patroniHints, type PatroniHints } from './patroni-file.ts';
-import { withExcuses } from './releases/excuses.ts';
-import { bootstrapSection, type BootstrapConfig } from './sections/bootstrap.ts';
-import { consulSection, type ConsulConfig } from './sections/consul.ts';
+import { type BootstrapConfig, bootstrapSection } from './sections/bootstrap.ts';
+import { type ConsulConfig, consulSection } from './sections/consul.ts';
 import { ctlSection, peerAccess, type RestAccess } from './sections/ctl.ts';
-import { logSection, type LogConfig } from './sections/log.ts';
-import { managedPostgres, managedSettings, type ManagedPostgresConfig } from './sections/managed-postgresql.ts';
-import { managedPostgresSection, postgresSection, type PostgresConfig } from './sections/postgresql.ts';
+import { type LogConfig, logSection } from './sections/log.ts';
+import { managedPostgres, type ManagedPostgresConfig, managedSettings } from './sections/managed-postgresql.ts';
+import { managedPostgresSection, type PostgresConfig, postgresSection } from './sections/postgresql.ts';
 import { clusterMethodNames, replicaMethodNames, replicaMethodSetting } from './sections/replica-methods.ts';
-import { restSection, type RestConfig } from './sections/restapi.ts';
+import { type RestConfig, restSection } from './sections/restapi.ts';
 import { tagsSection } from './sections/tags.ts';
-import { watchdogSection, type WatchdogConfig } from './sections/watchdog.ts';
-import { readSources, type Source } from './source.ts';
+import { type WatchdogConfig, watchdogSection } from './sections/watchdog.ts';
 import { withBootstrapSocket } from './socket-directory.ts';
+import { readSources, type Source } from './source.ts';
 
 /** Everything that an agent is started with: its YAML file under Patroni's names, with the environment over it. */
 export interface AgentConfig {

@@ -1,7 +1,4 @@
 import { grouped } from '../base/grouped.ts';
-import { step } from '../domain/hints/steps.ts';
-import { slotsBesidePatroni } from './beside-patroni.ts';
-import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
 import {
   type ConfigDocument,
   holdsAnything,
@@ -10,41 +7,47 @@ import {
   parseConfigDocument,
   readConfigDocument,
 } from '../domain/config-document.ts';
+import type { DecodedConfig, DynamicConfig, Ha, LeadConfig, SlotMatcher } from '../domain/config.ts';
 import { defaultConfig } from '../domain/default-config.ts';
+import { step } from '../domain/hints/steps.ts';
 import type { Problem } from '../domain/problem.ts';
 import { mostSlots } from '../domain/slot-limit.ts';
-import { slotNamePattern, type DeclaredSlot } from '../domain/slot.ts';
+import { type DeclaredSlot, slotNamePattern } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
-import type { About, Field, Finding, Place } from './field.ts';
+import { slotsBesidePatroni } from './beside-patroni.ts';
+import { excusedInCluster } from './excuses.ts';
+import { catalogName, failoverSlots } from './failover-slots.ts';
 import {
+  type About,
   bool,
   child,
   choice,
   described,
   describeValue,
+  type Field,
+  type Finding,
   isAbsent,
   isMap,
   list,
   object,
   optional,
   ownValue,
+  type Place,
   refuse,
   setting,
   text,
   unsupported,
   wrong,
 } from './field.ts';
-import { catalogName, failoverSlots } from './failover-slots.ts';
 import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from './invalid-slots.ts';
 import { issuesOf } from './issues.ts';
+import { withEarlierValues } from './later-checks.ts';
 import { leadSettings, observedLead } from './lead.ts';
-import { misplacedFinding, misplacedKeys, withMisplacedValues, type MisplacedKey } from './misplaced-keys.ts';
+import { misplacedFinding, type MisplacedKey, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
 import { pathText, problemsOf, type Wording } from './problems.ts';
 import { readPublications } from './publications.ts';
-import { excusedInCluster } from './releases/excuses.ts';
-import { withEarlierValues } from './releases/later-checks.ts';
 import { readTimes, timeSettings } from './times.ts';
 import { withoutMeaning } from './tolerance.ts';
 import { reportFalseStrings } from './truthy-switches.ts';
@@ -92,7 +95,7 @@ export function findingsIn(document: ConfigDocument, reader: Reader): readonly F
 /**
  * Reads the value of the key `config`, or the text of `patroni.dynamic.json`: Patroni's dynamic configuration as JSON,
  * with slotkeeper's own parts. All mistakes are listed. Those that an earlier release did not notice are mostly warnings
- * (`releases/excuses.ts`). If the valid text `lastGood` is given, such a setting keeps its value from there, and so does one whose key is
+ * (`excuses.ts`). If the valid text `lastGood` is given, such a setting keeps its value from there, and so does one whose key is
  * misspelled. An invalid slot entry is an error that leaves the other settings usable.
  */
 export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood?: string): DecodedConfig {

@@ -1,7 +1,7 @@
 import { equal } from '../base/equal.ts';
 import { parseConfigDocument } from '../domain/config-document.ts';
-import { described, integer, optional, readInteger, valueAt, wrong, type Field, type Finding } from './field.ts';
-import type { Excused } from './releases/later-checks.ts';
+import { described, type Field, type Finding, integer, optional, readInteger, valueAt, wrong } from './field.ts';
+import type { Excused } from './later-checks.ts';
 
 /**
  * Reads with `field`, but an invalid value is only a warning, and `instead` says what it means. This is for values that Patroni

@@ -1,12 +1,12 @@
 // Today's configuration readers against those of every release. No server is started.
 
 import { beforeAll, describe, expect, test } from 'vitest';
+import { releases as recorded } from '../../../src/commands/doctor/downgrade/recorded.ts';
+import type { Release } from '../../../src/commands/doctor/downgrade/release.ts';
 import { clusterSettingFindings, fileSettingFindings } from '../../../src/commands/doctor/downgrade/settings.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig, onlyForLeading } from '../../../src/config/dynamic.ts';
 import { isMap } from '../../../src/config/field.ts';
-import { releases as recorded } from '../../../src/config/releases/recorded.ts';
-import type { Release } from '../../../src/config/releases/release.ts';
 import { storedFiles } from '../../../src/domain/stored-files.ts';
 import { extent } from '../../support/extent.ts';
 import { recordedConfigurations } from '../../support/released/configurations.ts';
@@ -63,7 +63,7 @@ function mayDiffer(path: string, released: string, now: string | undefined): boo
   );
 }
 
-/** Settings for which the default is unsafe, if their key is misspelled or their value is invalid. See `releases/excuses.ts`. */
+/** Settings for which the default is unsafe, if their key is misspelled or their value is invalid. See `config/excuses.ts`. */
 const staysRefused = {
   file: /^(consul\.(ssl|http_auth|enterprise_namespace|partition|capath|tls_server_name)|postgresql\.(authentication|superuser)\..*|postgresql\.pg_hba_\w+)$/,
   cluster: /^(slot|synchronus_mode|postgresql\.(pg_hba_\w+|pre_promote)|.*slots\.orders\.publications)$/,
@@ -131,10 +131,7 @@ describe.each(recorded)('the record of $version ($commit)', (release) => {
   });
 });
 
-/** `doctor` takes a version for its last build. */
-const targets = new Map(recorded.map((release) => [release.version, release]));
-
-describe.each([...targets.values()])('the record of $version', (release) => {
+describe.each(recorded)('the record of $version', (release) => {
   test('lets doctor report an error whenever the release refuses a configuration, and claim no other refusal', () => {
     const counts = { refused: 0, accepted: 0 };
     const wrong = inputs.flatMap((input) => {

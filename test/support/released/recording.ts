@@ -14,14 +14,15 @@ export interface Recording {
 
 export const releases: readonly string[] = ['498a554', '8279f3e', 'a3254266', 'b0ea093c'];
 
-/** The releases that the program itself must know: all but that of its own version. */
+/** The releases that the program itself must know: the last build of each version but its own. */
 export function earlierReleases(): readonly string[] {
   const versionIn = (text: string): string => (JSON.parse(text) as { version: string }).version;
-  const own = versionIn(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));
   const options = { cwd: import.meta.dirname, encoding: 'utf8' } as const;
-  return releases.filter(
-    (commit) => versionIn(execFileSync('git', ['show', `${commit}:package.json`], options)) !== own,
+  const byVersion = new Map(
+    releases.map((commit) => [versionIn(execFileSync('git', ['show', `${commit}:package.json`], options)), commit]),
   );
+  byVersion.delete(versionIn(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')));
+  return [...byVersion.values()];
 }
 
 export function recordingOf(commit: string): Recording {

@@ -1,9 +1,9 @@
 // What a release understands besides settings, found by running or searching its code.
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, readdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Ability, Release } from '../../../src/config/releases/release.ts';
+import type { Ability, Release } from '../../../src/commands/doctor/downgrade/release.ts';
 import { settingsOfFile } from '../../../src/config/settings.ts';
 import { slotNameFromMemberName } from '../../../src/domain/slot.ts';
 import { storedFiles } from '../../../src/domain/stored-files.ts';
@@ -92,6 +92,9 @@ async function abilitiesOf(code: Code, folder: string): Promise<readonly Ability
     read_line_blocks: takes('postgresql.pg_hba', [null, 'a\nb']),
     read_underscore_in_header: takes('restapi.http_extra_headers', { X_Site: 'a' }),
     skip_reserved_options: takes('postgresql.basebackup', { 'wal-method': 'stream' }),
+    ignore_misspelled_keys: isAccepted(code.decodeDynamicConfig('{"loop_wiat": 10}', 'manage')),
+    commit_by_quorum: isAccepted(code.decodeDynamicConfig('{"synchronous_mode": "quorum"}', 'manage')),
+    observe_removal_grace: isAccepted(code.decodeDynamicConfig('{"failover_slots": {"removal_grace": 600}}', 'manage')),
   };
   return (Object.keys(abilities) as Ability[]).filter((name) => abilities[name]);
 }

@@ -1,19 +1,19 @@
 import { describeError } from '../../../base/errors.ts';
 import type { AgentConfig } from '../../../config/agent.ts';
 import { decodeDynamicConfig } from '../../../config/dynamic.ts';
-import { releases } from '../../../config/releases/recorded.ts';
-import type { Release } from '../../../config/releases/release.ts';
 import { readSources } from '../../../config/source.ts';
 import { createConsulClient } from '../../../consul/client.ts';
 import { decodeKeys } from '../../../consul/codec.ts';
 import { scopeKeys } from '../../../consul/keys.ts';
 import { agentConfig, type AgentFileOptions } from '../../agent.ts';
-import { exitCodes, type ExitCode } from '../../exit-code.ts';
+import { type ExitCode, exitCodes } from '../../exit-code.ts';
 import { UsageError } from '../../failure.ts';
 import { toJson } from '../../terminal/json.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import type { Finding } from '../checkup.ts';
 import { findingLines, withCommand } from '../doctor.ts';
+import { releases } from './recorded.ts';
+import type { Release } from './release.ts';
 import { clusterSettingFindings, filePlaceFindings, fileSettingFindings } from './settings.ts';
 import { fileFindings, keyFindings, stateFindings } from './stored.ts';
 
@@ -26,11 +26,9 @@ export async function checkDowngrade(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const { configFile, ha, target } = options;
-  const release = releases.findLast(({ version }) => version === target);
+  const release = releases.find(({ version }) => version === target);
   if (release === undefined)
-    throw new UsageError(
-      `--downgrade-to must be one of ${[...new Set(releases.map(({ version }) => version))].join(', ')}`,
-    );
+    throw new UsageError(`--downgrade-to must be one of ${releases.map(({ version }) => version).join(', ')}`);
   const config = await agentConfig(options, terminal);
   const { name: member, scope } = config;
   const { env } = terminal;

@@ -6,15 +6,16 @@ import { shell, typed } from '../../../base/command.ts';
 import { agentFile } from '../../../config/agent.ts';
 import { configurationVariable, readDocument } from '../../../config/document.ts';
 import { findingsIn } from '../../../config/dynamic.ts';
-import { foreignVariable, type Environment, type GivenSetting } from '../../../config/environment.ts';
+import { type Environment, foreignVariable, type GivenSetting } from '../../../config/environment.ts';
 import { valueAt } from '../../../config/field.ts';
 import { pathText } from '../../../config/problems.ts';
-import { objectionsOf, type Objection } from '../../../config/releases/objections.ts';
-import type { Path, Release, ReleaseMode } from '../../../config/releases/release.ts';
-import { settingsOfCluster, settingsOfFile, type Setting } from '../../../config/settings.ts';
+import { type Setting, settingsOfCluster, settingsOfFile } from '../../../config/settings.ts';
 import type { Source } from '../../../config/source.ts';
+import type { Path, ReleaseMode } from '../../../config/strict-settings.ts';
 import { parseConfigDocument, withoutByteOrderMark } from '../../../domain/config-document.ts';
 import type { Finding } from '../checkup.ts';
+import { type Objection, objectionsOf } from './objections.ts';
+import type { Release } from './release.ts';
 
 const declared = { file: settingsOfFile(), cluster: settingsOfCluster() };
 
@@ -34,8 +35,13 @@ function describe({ version }: Release, { path, kind, needs = '' }: Objection): 
     value: `${version} does not allow this value of ${name}, and refuses the whole configuration`,
     incomplete: `${version} refuses the whole configuration if ${name} is set without ${needs}`,
     invalid: `${version} may refuse the whole configuration because of ${name}`,
+    stray: `${version} may refuse the whole configuration because of the unknown key ${name}`,
     ignored: `${version} ignores ${name}`,
   }[kind];
+}
+
+function isAboutKey({ kind }: Objection): boolean {
+  return kind === 'unknown' || kind === 'stray';
 }
 
 /** `text`: the value of the key `config`. */
@@ -57,10 +63,9 @@ export function clusterSettingFindings(release: Release, mode: ReleaseMode, text
     if (kind === 'ignored') return { ...about, state: 'warning', found, fix: null };
     // Removing a value that is merely too new, such as synchronous_mode: quorum, would turn the feature off.
     const setting = path.join('.');
-    const command =
-      kind === 'unknown'
-        ? shell`slotkeeper edit-config --set ${setting}=null`
-        : shell`slotkeeper edit-config --set ${setting}=…`;
+    const command = isAboutKey(objection)
+      ? shell`slotkeeper edit-config --set ${setting}=null`
+      : shell`slotkeeper edit-config --set ${setting}=…`;
     const isPlain = path.every((part) => /^[\w-]+$/.test(part));
     const fix = isPlain ? typed(command) : '`slotkeeper edit-config`';
     return { ...about, state: 'error', found, fix };
@@ -105,7 +110,7 @@ export function fileSettingFindings(release: Release, { member, sources, env, gi
     ...settings.map((objection): Finding =>
       objection.kind === 'ignored'
         ? { member, subject, state: 'warning', found: describe(release, objection), fix: null }
-        : error(describe(release, objection), objection.kind === 'unknown' ? 'remove it' : 'change it'),
+        : error(describe(release, objection), isAboutKey(objection) ? 'remove it' : 'change it'),
     ),
   ];
 }

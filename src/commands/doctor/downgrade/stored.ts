@@ -6,15 +6,15 @@ import { hasCode } from '../../../base/errors.ts';
 import { memberSlotIn, serviceNameIn } from '../../../cluster/names.ts';
 import { syncStateIn } from '../../../cluster/sync.ts';
 import type { AgentConfig } from '../../../config/agent.ts';
-import { treatmentOf, type Release } from '../../../config/releases/release.ts';
 import { placeOf, type ScopeKeys } from '../../../consul/keys.ts';
 import type { KvEntry } from '../../../consul/port.ts';
 import type { ClusterKeys } from '../../../domain/cluster.ts';
 import { formerServiceName, formerSlotName } from '../../../domain/former-names.ts';
-import { isVersioned, storedFiles, type StoredFile } from '../../../domain/stored-files.ts';
+import { isVersioned, type StoredFile, storedFiles } from '../../../domain/stored-files.ts';
 import { serverUserOf } from '../../../postgres/files/server-user.ts';
 import { existingSidePaths } from '../../../postgres/files/side-files.ts';
 import type { Finding } from '../checkup.ts';
+import type { Release } from './release.ts';
 
 /** The highest version marker in a stored text, if the release does not read that version. */
 function unreadVersion({ formats }: Release, format: string, text: string): number | null {
@@ -54,21 +54,19 @@ export function keyFindings(release: Release, names: ScopeKeys, entries: readonl
 
 /** State of the servers and the services that the release would not continue. */
 export function stateFindings(release: Release, scope: string, keys: ClusterKeys): readonly Finding[] {
-  const { version, settings, can } = release;
-  const accepted = (section: readonly string[], key: string) =>
-    treatmentOf(settings.cluster.manage, section, key).accepts;
+  const { version, can } = release;
   const findings: Finding[] = [];
   const add = (state: Finding['state'], subject: string, found: string, fix: string): void =>
     void findings.push({ member: null, subject, state, found, fix });
 
-  if ((syncStateIn(keys)?.quorum ?? 0) > 0 && accepted([], 'synchronous_mode')?.has('=quorum') !== true)
+  if ((syncStateIn(keys)?.quorum ?? 0) > 0 && !can.includes('commit_by_quorum'))
     add(
       'error',
       'quorum commit',
       `${version} would take each standby in the key sync for one that has every commit`,
       'run `slotkeeper edit-config --set synchronous_mode=true`, and wait until this finding is gone',
     );
-  if (accepted(['failover_slots'], 'removal_grace')?.has('number') !== true)
+  if (!can.includes('observe_removal_grace'))
     for (const slot of keys.status?.value?.extras?.retiring?.keys() ?? [])
       add(
         'error',

@@ -1,22 +1,12 @@
 // Which errors of the two configurations are excused by `later-checks.ts`.
 
-import { truthOf } from '../../base/truth.ts';
-import { holdsAnything } from '../../domain/config-document.ts';
-import {
-  described,
-  isAbsent,
-  isMap,
-  ownValue,
-  valueAt,
-  wrong,
-  type About,
-  type Field,
-  type Finding,
-} from '../field.ts';
-import { slotEntryOf } from '../invalid-slots.ts';
-import { isSafeguard } from '../safeguards.ts';
-import { excuse, withEarlierValues, type Excused } from './later-checks.ts';
-import type { Path, ReleaseMode } from './release.ts';
+import { truthOf } from '../base/truth.ts';
+import { holdsAnything } from '../domain/config-document.ts';
+import { type About, described, type Field, type Finding, isAbsent, isMap, ownValue, valueAt, wrong } from './field.ts';
+import { slotEntryOf } from './invalid-slots.ts';
+import { excuse, type Excused, withEarlierValues } from './later-checks.ts';
+import { isSafeguard } from './safeguards.ts';
+import type { Path, ReleaseMode } from './strict-settings.ts';
 
 /** Without these, a slot is dropped or a commit can be lost. */
 const protectsData: readonly string[] = [

@@ -1,6 +1,7 @@
-import { isMap, type Place } from '../field.ts';
-import { withoutReservedBasebackupOptions } from '../tool-options.ts';
-import type { Ability, Release, SettingsPlace } from './release.ts';
+import { isMap, type Place } from '../../../config/field.ts';
+import type { SettingsPlace } from '../../../config/strict-settings.ts';
+import { withoutReservedBasebackupOptions } from '../../../config/tool-options.ts';
+import type { Ability, Release } from './release.ts';
 
 /** A value that a release without `ability` refuses for what is inside it, which its form does not show. */
 interface Content {

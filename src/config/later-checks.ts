@@ -1,11 +1,17 @@
 // A check that is newer than a release must not refuse a configuration that the release ran with. So an error in a setting that
 // some release ignored is only a warning, and the setting is ignored again.
 
-import { equal } from '../../base/equal.ts';
-import { isMap, ownValue, valueAt, type Finding } from '../field.ts';
-import { isMistake } from '../problems.ts';
-import { releases } from './recorded.ts';
-import { ignoredPart, type Path, type ReleaseMode, type SettingsPlace } from './release.ts';
+import { equal } from '../base/equal.ts';
+import { type Finding, isMap, ownValue, valueAt } from './field.ts';
+import { isMistake } from './problems.ts';
+import {
+  type Checks,
+  isInBootstrap,
+  type Path,
+  type ReleaseMode,
+  type SettingsPlace,
+  uncheckedPart,
+} from './strict-settings.ts';
 
 type Document = Readonly<Record<string, unknown>>;
 
@@ -30,10 +36,8 @@ export function excuse(document: unknown, all: readonly Finding[], { place, mode
   const findings = all.map((finding): Finding => {
     if (!isMistake(finding)) return finding;
     const { path, kind } = finding;
-    const [ignored] = releases.flatMap((release) =>
-      [ignoredPart(release, place, mode, path)].filter((it) => it !== null),
-    );
-    if (ignored === undefined || isSerious(finding, ignored)) return finding;
+    const ignored = ignoredPart({ place, mode }, path);
+    if (ignored === null || isSerious(finding, ignored)) return finding;
     // An error in a list, or a missing key, makes the value around it invalid.
     const setting = path.slice(
       0,
@@ -44,6 +48,13 @@ export function excuse(document: unknown, all: readonly Finding[], { place, mode
     return { ...finding, used: kind === 'unknown_key' ? 'nothing' : used };
   });
   return { findings, invalid: [...invalid.values()] };
+}
+
+/** The beginning of `path` that some release has ignored; null = every release checks that setting. */
+function ignoredPart(checks: Checks, path: Path): Path | null {
+  if (!isInBootstrap(checks, path)) return uncheckedPart(checks, path);
+  const part = uncheckedPart({ ...checks, place: 'cluster' }, path.slice(2));
+  return part === null ? null : [...path.slice(0, 2), ...part];
 }
 
 /** The document in which these settings have their values from `earlier`, or are left out if it has no other. */
