@@ -141,7 +141,7 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   if (outlook.leader !== null || outlook.promotes === 'others' || outlook.failsafeLeader !== undefined) return outlook;
   const next = keys.members.get(outlook.successor ?? '')?.value?.extras;
   const isLate = next?.problems.includes('no_leader') === true;
-  const waits = next?.bid?.waits ?? (isLate ? 'its log has the reason' : undefined);
+  const waits = (next?.bid ?? next?.candidacy)?.waits ?? (isLate ? 'its log has the reason' : undefined);
   const rescue = next?.bid?.unfit === null && !isLate ? null : rescueIn(keys);
   const isImminent = outlook.takesOverMs !== null && waits === undefined;
   return {

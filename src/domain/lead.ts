@@ -88,6 +88,8 @@ export interface Candidacy {
   readonly replay?: ReplayDelay;
   /** Its server has a `recovery_min_apply_delay`, which a promotion ignores. */
   readonly delaysReplay?: true;
+  /** As in a bid, from a member that withholds its bid. */
+  readonly waits?: string;
 }
 
 /** The key `failover`, as Patroni and its tools write it: a request of an operator. */

@@ -166,12 +166,10 @@ export function readBid(object: JsonObject | null, complain: Complain): Bid | nu
   const timeline = timelineField(object, 'timeline', complain, place);
   if (after === null || position === null || timeline === null) return null;
   const awaitsFormer = flagField(object, 'awaits_former', complain, place);
-  const waits = textField(object, 'waits', complain, place);
   const name = textField(object, 'failsafe_leader', complain, place);
   const connUrl = withoutCredentials(textField(object, 'failsafe_conn_url', complain, place) ?? '');
   return {
     ...(awaitsFormer === null ? {} : { awaitsFormer }),
-    ...(waits === null ? {} : { waits }),
     ...(name === null ? {} : { failsafeLeader: { name, connUrl } }),
     after,
     position,
@@ -194,17 +192,20 @@ export function readCandidacy(object: JsonObject | null, complain: Complain): Ca
 function readUnfit(object: JsonObject, complain: Complain, place: string): Candidacy {
   const unfitCode = textField(object, 'unfit_code', complain, place);
   const replay = textField(object, 'replay', complain, place);
+  const waits = textField(object, 'waits', complain, place);
   return {
+    ...(waits === null ? {} : { waits }),
     unfit: textField(object, 'unfit', complain, place),
     ...(unfitCode === null ? {} : { unfitCode }),
     ...(replay === 'paused' || replay === 'behind' ? { replay } : {}),
   };
 }
 
-export function candidacyToJson({ unfit, unfitCode, replay, delaysReplay }: Candidacy): JsonObject {
+export function candidacyToJson({ unfit, unfitCode, replay, delaysReplay, waits }: Candidacy): JsonObject {
   return withoutNulls({
     unfit,
     unfit_code: unfitCode ?? null,
+    waits: waits ?? null,
     replay: replay ?? null,
     delays_replay: delaysReplay ?? null,
   });
@@ -222,7 +223,6 @@ export function bidToJson(bid: Bid): JsonObject {
     ...candidacyToJson(bid),
     ...withoutNulls({
       awaits_former: bid.awaitsFormer ?? null,
-      waits: bid.waits ?? null,
       failsafe_leader: bid.failsafeLeader?.name ?? null,
       failsafe_conn_url: bid.failsafeLeader?.connUrl ?? null,
     }),

@@ -42,9 +42,9 @@ export function ownBid(view: View): Bid | null {
 }
 
 /** The keys have no clock, so only the candidate can tell that its takeover is overdue. */
-function delayOf(view: View, own: Bid): Pick<Bid, 'waits'> {
-  if (own.unfit !== null || view.nowMs - (view.memory.lead.vacant?.sinceMs ?? view.nowMs) < electionMs) return {};
-  const why = waitsBecause(view, own);
+function delayOf(view: View, own: Bid | null): Pick<Bid, 'waits'> {
+  if (own?.unfit !== null || view.nowMs - (view.memory.lead.vacant?.sinceMs ?? view.nowMs) < electionMs) return {};
+  const why = withholdsBid(view) ?? waitsBecause(view, own);
   const other = view.failures.get('acquire_leader')?.message ?? 'Consul has not granted the leader key yet';
   return { waits: redact(why === null ? other : sentenceOf(why)) };
 }
@@ -73,7 +73,8 @@ export function ownCandidacy(view: View): Candidacy | null {
   const unfit = holdsLeader(view) ? null : unfitBecause(view);
   const look = freshLook(view.local);
   const isDelayed = look?.role === 'standby' && look.settings.delaysReplay === true;
-  return { ...reportOf(unfit), ...replayReport(view), ...(isDelayed ? { delaysReplay: true } : {}) };
+  const replay = { ...replayReport(view), ...(isDelayed ? ({ delaysReplay: true } as const) : {}) };
+  return { ...reportOf(unfit), ...replay, ...delayOf(view, dataBid(view)) };
 }
 
 /**

@@ -1,15 +1,18 @@
 import { describe, expect, test } from 'vitest';
 import { confirmed } from '../../../../src/agent/view/confirmed.ts';
 import { fold } from '../../../../src/agent/view/fold.ts';
+import { outlookOf } from '../../../../src/cluster/outlook.ts';
 import { afterHostLossMsIn, evictableIn } from '../../../../src/cluster/witnesses.ts';
+import { candidacyToJson, readCandidacy } from '../../../../src/consul/codec/lead.ts';
 import { decodeLease, encodeLease } from '../../../../src/consul/codec/lease-key.ts';
 import type { ClusterKeys, Key, Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { LeaseEvent, LeaseRecord, LeaseTerms } from '../../../../src/domain/lease.ts';
+import { ownCandidacy } from '../../../../src/manage/plan/race.ts';
 import { formerLeaderLives } from '../../../../src/manage/view/former-leader.ts';
 import { awaitsLogin, mayLeaseLast, mayVouch, ownConsent } from '../../../../src/manage/view/seen-lease.ts';
 import { leaseDeadlineMs } from '../../../../src/turn/tenure.ts';
 import type { View } from '../../../../src/turn/view.ts';
-import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, term } from '../../../support/lead.ts';
+import { leadConfig, managed, managedKeys, memberKeyOf, membersKey, term, vacantKeys } from '../../../support/lead.ts';
 import { actionsOf } from '../../../support/situations.ts';
 import { aKey, aMember, nowMs, sessionOf } from '../../../support/turns.ts';
 
@@ -263,6 +266,20 @@ describe('L16: a witness', () => {
       members: membersKey('beta'),
     });
     expect(formerLeaderLives(view)).toEqual({ code: 'former_lease_lasts', leader: 'gamma' });
+  });
+
+  test('says why it waits while it withholds its bid, so that status does not promise a takeover', () => {
+    const vacant = read(managed('beta', { keys, look: { receiver: null } }), {
+      ...extended({ leader: 'beta', term: 400, witnesses: ['alpha'] }),
+      leader: null,
+      members: membersKey('beta'),
+    });
+    const published = (view: View) => readCandidacy(candidacyToJson(ownCandidacy(view)!), (what) => expect.fail(what));
+    expect(published(vacant)).toEqual({ unfit: null });
+    const candidacy = published(silent(vacant, 4_000));
+    expect(candidacy?.waits).toContain('its lease may not have ended yet');
+    const members = new Map([['beta', memberKeyOf('beta', { extras: { ...aMember('beta').extras!, candidacy } })]]);
+    expect(outlookOf(vacantKeys({ members }))).toMatchObject({ successor: 'beta', waits: candidacy?.waits });
   });
 
   test('does not wait after a release', () => {
