@@ -1,4 +1,4 @@
-// The extended lease: its terms in Consul, and its timings. docs/lease.md describes the protocol.
+// The extended lease: its terms in Consul, and its timings. `manage/plan/extended-lease.ts` describes the protocol.
 
 /** What a leader commits to. Followers take every duration from here, never from their own configuration. */
 export interface LeaseTerms {

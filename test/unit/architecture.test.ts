@@ -33,99 +33,53 @@ function filesBelow(folder: string): readonly SourceFile[] {
 
 const source = filesBelow('src');
 const byName = new Map(source.map((file) => [file.name, file]));
-/** `src/slots/plan/copy.ts` is of `plan`, `src/agent/agent.ts` of `agent.ts`. */
+/** `src/slots/plan/copy.ts` is of `slots`, `src/main.ts` of `main.ts`. */
 const folderOf = (name: string): string => name.split('/')[1] ?? name;
 const inFolders = (...folders: readonly string[]) => source.filter(({ name }) => folders.includes(folderOf(name)));
 const packagesOf = (file: SourceFile): readonly string[] => file.imports.filter((name) => !name.startsWith('src/'));
 const withoutComments = (text: string): string => text.replaceAll(/\/\*[^]*?\*\/|\/\/.*/g, '');
 
-/** What each folder may import from `src`, besides itself. Files of `src` itself are named one by one. */
-const mayImport: Readonly<Record<string, readonly string[]>> = {
+const under = (...paths: readonly string[]) =>
+  source.filter(({ name }) => paths.some((at) => `${name}/`.startsWith(`src/${at}/`)));
+const isPure = (name: string): boolean => /^src\/(base|domain|cluster|turn|\w+\/(view|plan))\//.test(name);
+const pure = source.filter(({ name }) => isPure(name));
+
+/** The parts of the product. Each imports only from those after it, and from the toolbox. */
+const parts = ['commands', 'daemon', 'report', 'agent', 'manage', 'slots'];
+
+/** What each folder of the toolbox may import from `src`, besides itself. */
+const toolbox: Readonly<Record<string, readonly string[]>> = {
   base: [],
   process: ['base'],
   domain: ['base'],
   cluster: ['base', 'domain'],
-  view: ['base', 'domain', 'cluster'],
-  plan: ['base', 'domain', 'cluster', 'view'],
+  turn: ['base', 'domain', 'cluster'],
   credentials: ['base', 'domain'],
   names: ['base', 'domain'],
-  rx: ['base'],
   consul: ['base', 'credentials', 'names', 'domain'],
   postgres: ['base', 'credentials', 'names', 'process', 'domain'],
-  lifeline: ['base', 'credentials', 'names', 'process', 'domain', 'consul', 'postgres'],
-  peer: ['base', 'credentials', 'names', 'domain', 'consul', 'config'],
   config: ['base', 'domain', 'postgres'],
-  watch: ['base', 'domain', 'cluster', 'view', 'consul', 'postgres'],
-  act: ['base', 'domain', 'cluster', 'view', 'consul', 'postgres', 'peer', 'watch'],
-  report: ['base', 'credentials', 'names', 'domain', 'cluster', 'view', 'plan', 'consul', 'config', 'peer'],
+  peer: ['base', 'credentials', 'names', 'domain', 'consul', 'config'],
+};
+
+const mayImport: Readonly<Record<string, readonly string[]>> = {
+  ...toolbox,
+  ...Object.fromEntries(parts.map((part, at) => [part, [...parts.slice(at + 1), ...Object.keys(toolbox)]])),
   page: [],
-  connect: ['base', 'names', 'domain', 'cluster', 'view', 'config', 'consul', 'postgres', 'peer', 'watch'],
-  'agent-ports.ts': ['base', 'domain', 'view', 'consul', 'postgres', 'peer', 'watch', 'act'],
-  'observe.ts': ['base', 'domain', 'view', 'plan', 'consul', 'watch', 'agent-ports.ts'],
-  'agent.ts': ['base', 'domain', 'view', 'plan', 'rx', 'watch', 'act', 'agent-ports.ts', 'observe.ts'],
-  'ports.ts': [
-    'base',
-    'domain',
-    'cluster',
-    'credentials',
-    'config',
-    'consul',
-    'postgres',
-    'peer',
-    'lifeline',
-    'agent-ports.ts',
-  ],
-  'agent-credentials.ts': ['config', 'credentials', 'postgres', 'lifeline', 'report', 'ports.ts'],
-  'reload.ts': ['base', 'credentials', 'postgres', 'domain', 'config', 'report'],
-  'run.ts': [
-    'names',
-    'agent-credentials.ts',
-    'credentials',
-    'base',
-    'domain',
-    'cluster',
-    'view',
-    'plan',
-    'config',
-    'act',
-    'report',
-    'agent.ts',
-    'agent-ports.ts',
-    'ports.ts',
-    'reload.ts',
-  ],
-  'dry-turn.ts': [
-    'act',
-    'agent-credentials.ts',
-    'credentials',
-    'base',
-    'domain',
-    'cluster',
-    'view',
-    'plan',
-    'config',
-    'consul',
-    'postgres',
-    'watch',
-    'agent-ports.ts',
-    'ports.ts',
-  ],
-  cli: [
-    ...['base', 'domain', 'cluster', 'view', 'plan', 'config', 'consul', 'postgres', 'peer', 'report'],
-    ...['connect', 'credentials', 'dry-turn.ts', 'ports.ts', 'run.ts'],
-  ],
-  'main.ts': ['cli'],
+  'main.ts': ['commands'],
   'bundle.ts': [],
   'bin.ts': ['bundle.ts'],
 };
 
 /** The parts of a large folder, lowest first. Each imports only from those before it. */
 const layers: Readonly<Record<string, readonly string[]>> = {
+  'slots/postgres': ['sql', 'volumes.ts', 'actions', 'mappings', 'look', 'copy', 'backup', 'local-server.ts'],
+  'manage/postgres': [
+    ...['sql', 'files', 'conf', 'wal', 'promotion', 'data', 'remote', 'server', 'rebuild', 'managed-server.ts'],
+  ],
   postgres: [
     ...['settings.ts', 'managed-settings.ts', 'monitor-port.ts', 'port.ts', 'managed-port.ts'],
-    ...['files', 'connection', 'sql', 'required-version.ts', 'setting-actions.ts', 'slots', 'control', 'conf', 'wal'],
-    ...['mappings', 'promotion', 'look', 'monitor', 'data', 'remote', 'server', 'copy', 'rebuild', 'backup'],
-    ...['drill', 'upgrade', 'local-server.ts', 'managed-server.ts'],
+    ...['files', 'connection', 'sql', 'control', 'conf', 'wal', 'promotion', 'monitor'],
   ],
   report: [
     ...['event', 'words', 'changes', 'log', 'service', 'summaries', 'manual'],
@@ -134,14 +88,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
 };
 
 describe.each(Object.entries(layers))('the layers of %s', (folder, order) => {
-  const partOf = (name: string): string => name.split('/')[2] ?? name;
+  const partOf = (name: string): string => name.slice(`src/${folder}/`.length).split('/')[0] ?? name;
 
   test('contain every file', () => {
-    expect(new Set(inFolders(folder).map(({ name }) => partOf(name)))).toEqual(new Set(order));
+    expect(new Set(under(folder).map(({ name }) => partOf(name)))).toEqual(new Set(order));
   });
 
   test('import only from lower ones', () => {
-    const upward = inFolders(folder).flatMap(({ name, imports }) =>
+    const upward = under(folder).flatMap(({ name, imports }) =>
       imports
         .filter((one) => one.startsWith(`src/${folder}/`) && order.indexOf(partOf(one)) > order.indexOf(partOf(name)))
         .map((one) => `${name} → ${one}`),
@@ -169,6 +123,36 @@ describe('who imports whom', () => {
     expect(wrong).toEqual([]);
   });
 
+  test('the parts are listed in that order in src/README.md', () => {
+    const table = readFileSync(path.join(root, 'src/README.md'), 'utf8').split('## What is where')[1]!.split('###')[0]!;
+    expect([...table.matchAll(/^\| `(\w+)\/`/gm)].map(([, part]) => part)).toEqual(parts);
+  });
+
+  test('the pure code imports only pure code, and no view a plan', () => {
+    const isWrong = (name: string, one: string): boolean =>
+      one.startsWith('src/') && (!isPure(one) || (name.includes('/view/') && one.includes('/plan/')));
+    const wrong = pure.flatMap(({ name, imports }) =>
+      imports.filter((one) => isWrong(name, one)).map((one) => `${name} → ${one}`),
+    );
+    expect(wrong).toEqual([]);
+    expect(pure.map(({ name }) => name)).toEqual(
+      expect.arrayContaining(['src/slots/plan/copy.ts', 'src/agent/view/fold.ts']),
+    );
+  });
+
+  test('what watches, acts or guards imports no plan', () => {
+    const edges = source.filter(({ name }) => /^src\/\w+\/(watch|act|postgres|lifeline)\//.test(name));
+    expect(
+      edges.filter(({ imports }) => imports.some((one) => one.includes('/plan/'))).map(({ name }) => name),
+    ).toEqual([]);
+  });
+
+  test('slots/ does not ask for the mode', () => {
+    const mode = /\bha\b|\bmodeOf\b|'(manage|observe|beside)'/;
+    const asking = under('slots').filter(({ text }) => mode.test(withoutComments(text)));
+    expect(asking.map(({ name }) => name)).toEqual([]);
+  });
+
   test('no file needs another one that needs it', () => {
     const neededBy = (name: string): ReadonlySet<string> => {
       const found = new Set<string>();
@@ -184,9 +168,7 @@ describe('who imports whom', () => {
   });
 
   test('the pure middle imports no package at all, but for a type of the clock', () => {
-    const wrong = inFolders('base', 'domain', 'cluster', 'view', 'plan').flatMap((file) =>
-      packagesOf(file).map((one) => `${file.name} → ${one}`),
-    );
+    const wrong = pure.flatMap((file) => packagesOf(file).map((one) => `${file.name} → ${one}`));
     expect(wrong).toEqual(['src/base/clock.ts → rxjs']);
     expect(byName.get('src/base/clock.ts')?.text).toContain("import type { SchedulerLike } from 'rxjs'");
   });
@@ -209,14 +191,21 @@ describe('time, chance and the end of the process', () => {
     /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bperformance\b|\bset(Timeout|Interval|Immediate)\b|\bprocess\b/;
 
   test('nothing in the pure middle reads a clock, rolls dice or knows the process', () => {
-    const wrong = inFolders('base', 'domain', 'cluster', 'view', 'plan').filter(({ text }) =>
-      clocks.test(withoutComments(text)),
-    );
+    const wrong = pure.filter(({ text }) => clocks.test(withoutComments(text)));
     expect(wrong.map(({ name }) => name)).toEqual([]);
   });
 
   test('the agent has its time and chance from ports.ts', () => {
-    const wrong = inFolders('agent.ts', 'observe.ts', 'act', 'consul', 'rx', 'watch').filter(({ text }) =>
+    const wrong = under(
+      'agent/agent.ts',
+      'agent/observe.ts',
+      'agent/act',
+      'agent/rx',
+      'agent/watch',
+      'manage/act',
+      'manage/watch',
+      'consul',
+    ).filter(({ text }) =>
       /\bDate\.now\b|\bnew Date\(\s*\)|\bMath\.random\b|\bperformance\.now\b/.test(withoutComments(text)),
     );
     expect(wrong.map(({ name }) => name)).toEqual([]);
@@ -230,7 +219,6 @@ describe('time, chance and the end of the process', () => {
   });
 
   test('what needs one part of the View takes that part, unless others are put in its place', () => {
-    const pure = inFolders('view', 'plan');
     const everywhere = [...source, ...filesBelow('test/sim')];
     const isValue = (name: string): boolean =>
       everywhere.some(({ text }) =>
@@ -306,6 +294,16 @@ describe('files', () => {
     expect(wrong.map(({ name }) => name)).toEqual([]);
   });
 
+  test('every source file that the guides name exists', () => {
+    const named = ['src/README.md', 'CONTRIBUTING.md', 'DECISIONS.md'].flatMap((guide) =>
+      [...readFileSync(path.join(root, guide), 'utf8').matchAll(/`(?:src\/)?((?!test\/)[\w-]+\/[\w/-]+\.ts)`/g)].map(
+        ([, name]) => `src/${name}`,
+      ),
+    );
+    expect(named.length).toBeGreaterThan(40);
+    expect(named.filter((name) => !byName.has(name))).toEqual([]);
+  });
+
   test('every folder, and every file beside them, is named in src/README.md', () => {
     const readme = readFileSync(path.join(root, 'src/README.md'), 'utf8');
     const names = new Set(source.map(({ name }) => folderOf(name)));
@@ -344,13 +342,16 @@ describe('the names of stored files', () => {
   test('include every name of that form in the code that writes to the data directory', () => {
     // Two server settings, the agent's own file and its unit.
     const others = /: slotkeeper\.(closed|wal_reserve|yml|service)$/;
-    const found = spelled(inFolders('postgres', 'lifeline', 'cli'), /[\w.]*(\.slotkeeper|slotkeeper\.(?!\s))[\w.-]*/g);
+    const found = spelled(
+      under('postgres', 'slots/postgres', 'manage/postgres', 'manage/lifeline', 'commands'),
+      /[\w.]*(\.slotkeeper|slotkeeper\.(?!\s))[\w.-]*/g,
+    );
     expect(found.filter((one) => !others.test(one))).toEqual([]);
     expect(found).not.toEqual([]);
   });
 });
 
-describe('the rules in src/plan', () => {
+describe('the rules in the SPEC files', () => {
   const specs = ['src/slots/SPEC.md', 'src/manage/SPEC.md'].map((name) => {
     const markdown = readFileSync(path.join(root, name), 'utf8');
     return { name, markdown, rules: rulesIn(name, markdown) };

@@ -90,7 +90,9 @@ test('advice has a command that changes something only as a step', () => {
   const command = /`((?:slotkeeper|patronictl|consul|systemctl|ALTER|COMMIT|CREATE|DROP|GRANT|SELECT) [^`]*)`/g;
   const changing = texts
     .filter(([file]) =>
-      /^src\/(cli\/doctor|cluster|config\/dynamic|credentials|domain\/runbook|plan|report\/page|watch)/.test(file),
+      /^src\/(commands\/doctor|cluster|config\/dynamic|credentials|domain\/runbook|report\/page|turn|\w+\/(plan|watch))/.test(
+        file,
+      ),
     )
     .filter(([file]) => !file.includes('/downgrade/'))
     .flatMap(([file, text]) => [...text.matchAll(command)].map(([, found = '']) => [file, found] as const))

@@ -1,7 +1,7 @@
 import { equal } from '../../base/equal.ts';
 import { onceForEach, onceForEachPair } from '../../base/once.ts';
 import { redactSetting } from '../../base/redact.ts';
-import { type HistoryEntry, leaderName, type Member, type Status } from '../../domain/cluster.ts';
+import { leaderName, type Member, type Status } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { PendingRestart } from '../../domain/managed.ts';
 import { asTold, sentenceOf } from '../../domain/reason.ts';
@@ -37,11 +37,12 @@ import { readyTableSyncs } from '../../slots/view/table-syncs.ts';
 import { usableTemplates, waitsForSnapshot } from '../../slots/view/templates.ts';
 import { answeringServer } from '../../turn/health.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { configOf, freshLook, holdsLeader, ownUpstream, sessionId, timesOf } from '../../turn/select.ts';
+import { freshLook, holdsLeader, ownUpstream, sessionId, timesOf } from '../../turn/select.ts';
 import { isOutdated } from '../../turn/snapshot-restore.ts';
 import type { ConsulView, View } from '../../turn/view.ts';
 import { reportedCommitRoles } from '../view/commit-role.ts';
 import { statusTokens } from '../view/memory.ts';
+import { wantedHistory } from './history.ts';
 
 /** Patroni versions before this one read only the key `optime/leader`. */
 const readsStatusSince = [2, 1] as const;
@@ -348,32 +349,6 @@ function hasOldMember(consul: ConsulView): boolean {
     if (major < readsStatusSince[0] || (major === readsStatusSince[0] && minor < readsStatusSince[1])) return true;
   }
   return false;
-}
-
-/** The key `history` as the server's own history file has it, with what was recorded of each switch; null = the key is right. */
-function wantedHistory(view: View): readonly HistoryEntry[] | null {
-  const { history } = view.local;
-  const look = freshLook(view.local);
-  if (history === null || look === null || history.timeline !== look.timeline) return null;
-  const recorded = view.consul.keys?.history?.value ?? [];
-  const switches = history.switches.slice(-(configOf(view)?.lead.maxTimelinesHistory ?? Infinity));
-  const wanted = switches.map((end, index): HistoryEntry => {
-    const known = recorded.find((entry) => entry.timeline === end.timeline && entry.lsn === end.lsn);
-    if (known !== undefined) return known;
-    const isLast = index === switches.length - 1;
-    const promotedAt = view.memory.promotion?.atWallMs ?? (view.memory.asStandby === null ? null : view.nowWallMs);
-    return {
-      timeline: end.timeline,
-      lsn: end.lsn,
-      reason: end.reason,
-      timestamp: isLast && promotedAt !== null ? new Date(promotedAt).toISOString() : null,
-      newLeader: isLast ? view.self.name : null,
-    };
-  });
-  const isSame =
-    wanted.length === recorded.length &&
-    wanted.every((entry, i) => entry.timeline === recorded[i]?.timeline && entry.lsn === recorded[i].lsn);
-  return isSame && !isOutdated(view, 'history') ? null : wanted;
 }
 
 function withoutSecrets(pending: PendingRestart): PendingRestart {

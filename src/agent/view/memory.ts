@@ -46,7 +46,7 @@ import { commitWaitAfter } from './commit-waits.ts';
 export const statusBurst = 10;
 export const statusRefillPerSecond = 1;
 /**
- * Below this rest a write costs two, so a consumer that moves all the time is published every two seconds. Not in synchronous
+ * Once fewer tokens are left, each write takes two, which halves the rate for a busy consumer. That does not apply in synchronous
  * mode, where standbys publish often themselves.
  */
 const statusReserve = 3;

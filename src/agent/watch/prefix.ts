@@ -1,3 +1,24 @@
+// The blocking query: how every agent follows the cluster's keys.
+//
+// Agents do not talk to each other. Each reads the whole prefix of its scope in one request, so the leader key, `status`,
+// `history`, `config` and the members' keys are always of the same Raft index. The request carries the last index, and Consul
+// holds it until there is a newer one. Polling would add its interval to every failover, and a query for each key would show
+// states that never existed.
+//
+// Repeating the query with the index of the last answer is not enough (FACTS 5):
+//
+// - An answer need not be news. Its index may be the same, or its contents equal. That is contact, which ends a back-off but
+//   causes no new plan.
+// - The index can go back, when Consul is restored or replaced. A query with too high an index is held until its timeout, so
+//   after any trouble, and after a lower index, the next one starts from 0.
+// - A query for an empty prefix wakes on every write anywhere in Consul. The pause after an answer grows while answers bring
+//   nothing.
+// - A held query looks the same as a dead connection. It is sent again when the agent has reason to doubt its keys, and when
+//   Consul answers another request after trouble.
+// - An error is an observation like any other. A watch that ended would leave the agent acting on old keys.
+//
+// `stepAfter` has these rules, and `expand` feeds each step into the next query.
+
 import {
   concatMap,
   defer,

@@ -1,3 +1,15 @@
+// TTL clamping: getting a session from a Consul whose limits are unknown.
+//
+// The session's TTL follows from the cluster's `ttl` (`session-spec.ts`). Consul refuses one outside its own bounds, by default
+// below 10 s. An agent that only retried would never have a session, and so no member key and no leader. The minimum is a
+// setting of Consul's servers, and no endpoint reports it. It appears only in the text of the HTTP 500 that refuses a shorter
+// TTL.
+//
+// So the agent asks for the configured TTL, reads the bounds from a refusal (`consul/failure.ts`), and at once asks again with
+// the nearest allowed value. It remembers the bounds for later sessions. Everything that depends on the TTL then uses the
+// session's own value and not the configured one. Above all the lock delay grows with it, or a successor could take the key
+// while the longer lease still runs. `clampedFrom` keeps the configured value for the report.
+
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { type ConsulPort, type SessionSpec, TtlRefusedError } from '../../consul/port.ts';

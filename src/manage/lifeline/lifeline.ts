@@ -1,3 +1,21 @@
+// The lifeline: stopping the server when the agent cannot.
+//
+// A lease is worthless if the process that enforces it can crash, hang or be killed, and PostgreSQL keeps accepting writes
+// without its agent. Making the server a child that dies with the agent would turn every restart or upgrade of the agent into a
+// failover. A watchdog device resets the whole host, and many hosts have none.
+//
+// So a second, small process holds the lease's deadline. The agent sends it each renewal through a pipe, and begins nothing that
+// lets the server accept writes before the lifeline has confirmed that (`agent/act/guard.ts`). At the deadline the lifeline
+// stops the server, whatever became of the agent (`decision.ts`). It records its guard in a file, so the lifeline of the next
+// agent can take over, and an agent that returns within the lease costs no outage.
+//
+// The lifeline also releases the leader key. A session bound to a health check would free the key only after a lock delay that
+// outlasts the lease. The lifeline knows that the server is down, so it deletes the key, checking session and term, and no delay
+// follows.
+//
+// It is built as `dist/lifeline/main.js`. That path must stay, because an agent that runs during an upgrade starts it from
+// there.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';

@@ -1,3 +1,24 @@
+// From `status` to a standby's slots: copy, advance and cleanup.
+//
+// The plan compares the slots that the leader has published with those of the local server. It reacts to no event, so a missed
+// `status` or a restart of the agent loses nothing. It changes nothing unless that `status` is of the present term and of this
+// server's timeline, because slots on a new primary can be behind those on the former one.
+//
+// Copy. A slot that is missing or unusable here is made from the template (`templates.ts`), by a file copy (`copy.ts`), or by
+// PostgreSQL itself (`native.ts`). `view/method.ts` chooses.
+//
+// Advance. A copy is moved to its consumer's published position, but never past what this server has replayed. The statement
+// itself checks that the server is in recovery. An agent that has not yet seen the promotion would otherwise move the consumer's
+// slot past the point where the timelines diverge, and skip changes. Each slot has its own action, so failures, back-off and
+// metrics stay apart, and the adapter joins the statements per database. From 17 on one connection could serve all databases,
+// but a slot held from another database crashes a standby that replays DROP DATABASE.
+//
+// Cleanup. A copy that nobody follows retains WAL and catalog rows forever, so it must go. Dropping every slot that `status`
+// lacks would be wrong: from 16 on a consumer can create its own slot on a standby, and nothing on disk tells that from a copy.
+// So the ledger lists copies before they are made, and any other slot is kept and reported. A former primary that no agent saw
+// as one therefore keeps its old slots. That costs disk space, whereas the opposite error costs a consumer's position. The last
+// copy of a slot that the primary has lost stays too, and nothing is dropped while Consul is silent.
+
 import { currentStatus } from '../../cluster/members.ts';
 import { minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';

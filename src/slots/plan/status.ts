@@ -1,3 +1,18 @@
+// The key `status`: what the leader publishes about its slots, and how often.
+//
+// Standbys learn of slots only from this key, and a consumer receives again what it has confirmed since the last write. Writing
+// every confirmation would cost a Raft write and a turn of every agent. Writing at an interval would delay a new slot, and the
+// one confirmation of a quiet consumer, by that interval.
+//
+// So `statusChange` ranks the difference. A slot that appears, changes or disappears is written at once. Positions use a budget
+// of ten writes that refills by one a second (`agent/view/memory.ts`), so a single confirmation reaches the standbys
+// immediately. A busy consumer exhausts it, and is then published every two seconds, because a higher rate would dominate the
+// agents' CPU time. The cost is up to two seconds of duplicates after a failover. Everything else is written at intervals.
+//
+// Each write is a transaction that checks the leader's lock, so a deposed leader cannot overwrite its successor. The value
+// carries the term, which is the leader key's `ModifyIndex`. A standby can thus tell the new leader's `status` from the one left
+// behind.
+
 import { equal } from '../../base/equal.ts';
 import { onceForEach, onceForEachPair } from '../../base/once.ts';
 import { withFields } from '../../base/with-fields.ts';

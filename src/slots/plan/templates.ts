@@ -1,3 +1,28 @@
+// The template: how a standby gets a slot without a restart, from PostgreSQL 16 on.
+//
+// A standby of those versions can create a logical slot, so it seems enough to create each one that appears on the primary. But
+// a new slot begins at the present, and a slot cannot be moved back. The copy would be ahead of its consumer, and useless until
+// the consumer has passed it, which an idle one never does.
+//
+// So the standby creates one slot in advance, the template, and keeps it just behind the primary. When `status` lists a new
+// slot, the template is older than that slot. `pg_copy_logical_replication_slot` makes the copy from it, with the new slot's
+// name and plugin, and the copy is advanced to the consumer's position.
+//
+// - One template serves all databases. PostgreSQL creates a slot's copy in the database of the calling session. Snapshots and
+//   `catalog_xmin` are server-wide, and the primary's slot protects the rows. A template per database would be younger than the
+//   first slot in a new database.
+// - The template must move, or it would retain WAL, but must never pass a slot that the standby has not heard of yet. So the
+//   primary sets the limit. `template_lsn` is the end of the WAL as read before the slots in the same poll, or the start of a
+//   slot that is still being created.
+// - A declared slot waits up to three seconds for the standbys' templates. Otherwise the first slot would be older than any
+//   template, and would reach the standbys only after its consumer had moved.
+// - For a slot that is older all the same, the template stands still until the consumer has passed it. If it kept following the
+//   primary, a lagging consumer would never do so. It gives up on a consumer that has not moved for half a minute, which would
+//   otherwise pin WAL. Such a slot needs a file copy, as does one with `two_phase`, which a slot's copy does not inherit.
+// - Creating the template waits until the primary logs its running transactions. The standby asks for that with `wants_snapshot`
+//   in its member key, and the primary logs them every 200 ms while that is set. It is state and not a message, so a restart of
+//   either side loses nothing.
+
 import { currentStatus } from '../../cluster/members.ts';
 import { laneOf } from '../../domain/action-table.ts';
 import { keyOf } from '../../domain/action.ts';

@@ -1,3 +1,25 @@
+// Feedback along a cascade: how a copy's catalog rows are protected on the primary.
+//
+// A copy trails its consumer, so it needs catalog rows that the consumer's own slot has already released. VACUUM on the primary
+// removes those unless the copy's `catalog_xmin` reaches it. That takes `hot_standby_feedback` and a physical slot on every
+// link:
+//
+//   primary <- physical slot, feedback <- standby <- physical slot, feedback <- standby with the copy
+//
+// Turning feedback on everywhere would let any long query on any standby hold back VACUUM. Turning it on only where there are
+// copies leaves a gap at each standby in between. So a member publishes `needs_feedback`, and its upstream's agent turns
+// feedback on if it or any member below it needs that (`view/feedback.ts`, `plan/feedback.ts`). It is reset only if the agent
+// had set it and the primary's slots are known.
+//
+// A setting proves nothing, because feedback is sent every ten seconds and a slot may be missing or invalidated. So each member
+// publishes the `catalog_xmin` of its physical slots, and `protectionOf` walks up the links and compares each with the copy's.
+//
+// The protection covers only what was still there when it began. The agent notes the `catalog_xmin` of the primary's slot at
+// that moment, and `protection.ts` requires that the copy needs nothing older. That value must have been read after the links
+// were protected, but the reports come from different hosts and Consul does not show when each was made. So the leader publishes
+// `members_index`, the newest member report that it had seen before it read its slots. The protection begins only with a
+// `status` that covers every link's report.
+
 import { onceForEach, onceForEachPair, onceForEveryKey } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { type ClusterKeys, leaderName, type PhysicalSlotReport } from '../../domain/cluster.ts';

@@ -1,3 +1,26 @@
+// The WAL skip: why a new primary moves its WAL ahead before the first commit (S9).
+//
+// A consumer can have read more from the old primary than the promoted standby received. It reconnects with that position, and
+// PostgreSQL silently sends it nothing that commits below it. The new primary's first commits get exactly those positions.
+//
+//   old primary   ----------+-------- consumer ---- ceiling
+//   new primary   ----------+ . . . . . skipped . . . . . . . first commit
+//
+// Asking the consumers where they are does not work, because not all of them can be reached before the first write. The position
+// in `status` is seconds old. So the leader publishes a ceiling: the end of its WAL, plus what it would write at its present
+// pace until its lease is over. It raises the ceiling before half of that margin is used. Its successor passes the ceiling with
+// `pg_switch_wal()`, and publishes no `status` before then, because only the old one says how far to go.
+//
+// Every segment is written in full, so the margin is between 32 and 512 MiB. At 100 MB/s that covers five seconds of an isolated
+// leader; covering a whole lease would double the delay. A consumer that turns out to be further ahead is reported. Skipped WAL
+// is exempted from `max_slot_wal_keep_size` (`plan/wal-reserve.ts`), and does not count as lag.
+//
+// The skip helps only if nothing commits before it ends, which is the job of the write barrier
+// (`manage/postgres/promotion/barrier.ts`). Another program may promote without one. So the agent always reads the WAL between
+// the promotion and the ceiling afterwards, and records a gap if it finds a commit there (`plan/window-gaps.ts`).
+//
+// A successor can fail before it has published its own ceiling. `successors.ts` adds a margin for each such promotion.
+
 import { boundOfSite } from '../../cluster/site-bound.ts';
 import { isDone, type Outcome } from '../../domain/action.ts';
 import type { Status } from '../../domain/cluster.ts';
@@ -15,12 +38,6 @@ import { claimedPositions } from './arrivals.ts';
 import { isStatusLost, succeedsUnknownLeader } from './lost-status.ts';
 import { ownSuccession, presentSuccession, readBefore, readBound, successionAt, successorsOf } from './successors.ts';
 import { furthestSkip, skipLimitedBecause, slotsLostBySkip, withinFreeSpace } from './wal-limit.ts';
-
-/**
- * A consumer may have read more from the old primary than the new one has. It reconnects with its old position, and PostgreSQL
- * silently skips every transaction that commits below it. So a new primary first moves its WAL beyond every possible consumer
- * position, before clients may write (S9). The old leader's `status` says how far that is.
- */
 
 /** A position further ahead than this comes from other data, for example from before a restore. */
 export const mostPassedBytes = 4n * mostAheadBytes;

@@ -1,5 +1,5 @@
 /*
- * The lease of docs/lease.md: one leader, two other agents, Consul, and a member that knows only Consul's lock.
+ * The lease of src/manage/plan/extended-lease.ts: one leader, two other agents, Consul, and a member that knows only Consul's lock.
  * The properties:
  *   1. Nobody takes the leader key while the leader's server may accept writes.
  *   2. A change of the terms fences no leader that both the old and the new terms would keep running.

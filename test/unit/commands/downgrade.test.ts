@@ -39,6 +39,12 @@ test('a setting that the release refuses is an error, and one that it ignores is
   ]);
 });
 
+test('a section that is not an object is an error', () => {
+  expect(lines(clusterSettingFindings(first!, 'manage', '{"postgresql": true}'))).toEqual([
+    'error: 0.1.0 may refuse the whole configuration because of postgresql',
+  ]);
+});
+
 test('slot keys and newer formats are named', () => {
   const entries = entriesOf({
     'config/slots/orders': {},

@@ -60,7 +60,7 @@ export function objectionsOf(
       if (refusesContents(release, within, key, value) || isRefused(restriction, value, mayBeWord))
         return [{ path, kind: 'value' }];
       const { needs } = restriction;
-      if (needs !== undefined && isMap(section) && isAbsent(ownValue(section, needs)))
+      if (needs !== undefined && value !== '' && isMap(section) && isAbsent(ownValue(section, needs)))
         return [{ path, kind: 'incomplete', needs }];
       return visit(value, path, within, name);
     });
@@ -75,7 +75,10 @@ export function objectionsOf(
   const isChecked = (path: Path): boolean =>
     (isInBootstrap(checks, path)
       ? uncheckedPart(checksOf(release, 'cluster', mode), path.slice(2))
-      : uncheckedPart(checks, path[0] === 'postgresql' && methods.includes(path[1]) ? listOfMethods : path)) === null;
+      : uncheckedPart(
+          checks,
+          path.length > 1 && path[0] === 'postgresql' && methods.includes(path[1]) ? listOfMethods : path,
+        )) === null;
   const refusesStrays = place === 'file' || !release.can.includes('ignore_misspelled_keys');
   // A value can be of the right form and still invalid, and older forms of a file have their settings in other places.
   const tolerated = findings.filter(

@@ -1,3 +1,29 @@
+// The drill: testing `ready` against PostgreSQL itself, without touching the cluster.
+//
+// The only complete test of a copy is to promote its standby and decode it. That would cost the standby, and a clone of a large
+// one takes hours. But logical decoding reads only the catalogs and the WAL, and no user table. So the drill promotes a copy
+// that has little else:
+//
+// 1. It makes a temporary copy of each slot on the primary, so that real slots are never acquired.
+// 2. It copies the standby's catalogs, tables with `user_catalog_table`, transaction status, slots and WAL. Every other table
+//    and index becomes a sparse file. Tablespaces and a linked `pg_wal` become plain folders. `pg_backup_start` would force a
+//    restartpoint, which can invalidate the very slot under test. So `pg_control` is copied first, the copy recovers like a
+//    crashed standby, and nothing connects before the end of the WAL. The cost is the replay of one more checkpoint interval.
+// 3. It starts the copy on a private socket, and promotes it. The server gets a list of settings and not the real files, because
+//    a list of what to switch off would miss the next extension that connects somewhere.
+// 4. There it rolls back prepared transactions, commits a test transaction, and writes a checkpoint, which applies
+//    `max_slot_wal_keep_size`. On a quiet cluster there is nothing else to compare, and a missing publication or snapshot shows
+//    only when a change is decoded.
+// 5. For each slot it runs VACUUM on the catalogs, loads the plugin, and decodes on both servers. The servers compute a digest
+//    of each transaction, so row data reaches neither the network nor the command. The bounds of that work are fixed before
+//    decoding, so they hold even if the command is suspended.
+// 6. It waits until the standby's real copy has reached the position where the comparison began. A copy that stays before it may
+//    be left from a dropped slot with the same name.
+//
+// The throw-away server's exit is the standby's failure, unless there is evidence that the drill caused it. After a failure, the
+// checksums of the standby's own WAL tell damage from other causes. A failure is stored only if it refutes `ready` or found
+// damaged WAL, because a record outlasts its cause.
+
 import { grouped } from '../../../base/grouped.ts';
 import { withTimeout } from '../../../base/with-timeout.ts';
 import { type DrillResult, isFailed, type SlotDrill } from '../../../domain/drill.ts';

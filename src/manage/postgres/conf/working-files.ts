@@ -1,7 +1,7 @@
 import { storedFiles, suffixesDeletedAfterCopy } from '../../../domain/stored-files.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { runProgram } from '../../../postgres/control/program.ts';
-import { serverShell } from '../server/server-shell.ts';
+import { serverShell } from '../../../postgres/control/server-shell.ts';
 
 const draft = `$working${storedFiles.workingVersion.endings.draft}`;
 const differs = '[ "$(cat "$file")" != "$(cat "$working" 2> /dev/null)" ]';

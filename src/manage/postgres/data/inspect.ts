@@ -1,6 +1,7 @@
 import { shorten } from '../../../base/printable.ts';
 import type { ControlData, DiskState } from '../../../domain/disk.ts';
 import type { ConsumersOnDisk } from '../../../domain/former-primary.ts';
+import { lastComplaint } from '../../../postgres/control/last-complaint.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { inEnglish, programFile, runProgram } from '../../../postgres/control/program.ts';
 import { parseControlData } from '../../../postgres/files/control-data.ts';
@@ -12,7 +13,6 @@ import { historyOf } from '../../../postgres/wal/timeline-history.ts';
 import { walReach, writtenEnd } from '../../../postgres/wal/written-end.ts';
 import { savedPositions } from '../../../slots/postgres/look/saved-positions.ts';
 import { readLastTerm } from '../files/term-file.ts';
-import { lastComplaint } from '../server/last-complaint.ts';
 import { unfinishedWork } from './unfinished.ts';
 
 /** What the data directory contains. Throws when this cannot be determined, which must never be taken for an empty directory. */

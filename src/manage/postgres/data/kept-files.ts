@@ -4,12 +4,12 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { ownPrefix, restoredAfterCopy, storedFiles } from '../../../domain/stored-files.ts';
 import { withoutSettings } from '../../../postgres/conf/conf-text.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
+import { serverShell } from '../../../postgres/control/server-shell.ts';
 import { namesIn, ownershipOf } from '../../../postgres/files/data-directory.ts';
 import { mountsBelow } from '../../../postgres/files/data-entries.ts';
 import { nullWhenMissing, replaceFile } from '../../../postgres/files/durable-file.ts';
 import { namedIn } from '../conf/authentication-file.ts';
 import { authenticationFiles, authenticationSettings } from '../conf/authentication.ts';
-import { serverShell } from '../server/server-shell.ts';
 
 /** A file of this member that a rewind or a copy would replace with the source's. */
 export interface KeptFile {

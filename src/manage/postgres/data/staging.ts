@@ -2,12 +2,12 @@ import { lstat, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { storedFiles } from '../../../domain/stored-files.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
+import { serverShell } from '../../../postgres/control/server-shell.ts';
 import { namesIn } from '../../../postgres/files/data-directory.ts';
 import { fixedEntries, isDataFolder, isWalEntry, lostAndFound } from '../../../postgres/files/data-entries.ts';
 import { nullWhenMissing } from '../../../postgres/files/durable-file.ts';
 import { linksIn } from '../../../postgres/files/links.ts';
 import type { ProgramOption } from '../../../postgres/managed-settings.ts';
-import { serverShell } from '../server/server-shell.ts';
 
 /**
  * Removes an empty `lost+found`, which fsck recreates when it needs one. pg_basebackup and pg_rewind fail on a server

@@ -1,3 +1,30 @@
+// The write barrier: nothing may commit between a promotion and the end of the WAL skip (S9.1).
+//
+// A promoted server accepts writes at once, also from sessions that were open on the standby. PostgreSQL has no read-only state
+// that outlasts a promotion, and the obvious substitutes fail:
+//
+// - `default_transaction_read_only` is only a default, a synchronous wait follows the commit record, `pg_hba.conf` stops neither
+//   sessions nor workers, and a standby grants no lock that blocks writers.
+// - Terminating the sessions costs clients what Patroni keeps, and a terminated parallel query waits for the postmaster.
+// - `pre_auth_delay`, or a pipe among the configuration files, would outlast a killed command.
+// - No SQL writes WAL during recovery, so the skip cannot come first. A private start costs two restarts, and WAL of our own
+//   making would reach every standby and archive.
+//
+// So the barrier suspends the postmaster and its sessions with SIGSTOP. That includes logical replication connections, which can
+// run SQL, parallel workers, and extensions' workers that run during recovery. A suspended postmaster starts no autovacuum and
+// no other worker. Physical replication and the auxiliary processes keep running, because they cannot commit. So does the one
+// session that performs the skip. The promotion is signaled to the startup process directly.
+//
+// A guard process sends the signals, and resumes everything when its owner ends or falls silent (`suspension.ts`). So the
+// barrier cannot outlast its owner, but it can end early, which is why the WAL is checked afterwards.
+//
+// Recovery may wait for a suspended process, for a lock or a buffer pin. Instead of a list of safe moments there is one rule:
+// when recovery stands still for 200 ms, the startup process is suspended for a moment and the sessions run. The server remains
+// a standby meanwhile, so they cannot write. If that does not help, the postmaster runs too, which a parallel query needs in
+// order to end. `writer-hold.ts` keeps one side suspended at all times.
+//
+// Linux does not suspend a postmaster that is process 1. That case is reported, and an init process fixes it.
+
 import type { Clock } from '../../../base/clock.ts';
 import type { SkipWarning } from '../../../domain/wal-skip.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
@@ -73,11 +100,7 @@ export async function postmasterOf(
   throw new Error(`the server's processes were not found on ${directory.root}`);
 }
 
-/**
- * Suspends the postmaster of a standby and its sessions (S9.1). No setting or lock can do this:
- * `default_transaction_read_only` is only a default, and a standby grants no lock that blocks writers. If this throws,
- * they are running.
- */
+/** Suspends the postmaster of a standby and its sessions. If this throws, they are running. */
 export async function raiseBarrier(standby: Standby, signal: AbortSignal): Promise<Barrier> {
   const { directory, clock, hasPatroni = false } = standby;
   const postmaster = await postmasterOf(directory, standby.connection, signal);

@@ -6,6 +6,7 @@ import { shorten } from '../../../base/printable.ts';
 import type { UnfinishedWork } from '../../../domain/disk.ts';
 import { ownPrefix, storedFiles } from '../../../domain/stored-files.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
+import { serverShell } from '../../../postgres/control/server-shell.ts';
 import { namesIn, postmasterPid } from '../../../postgres/files/data-directory.ts';
 import { contentsOf, fixedEntries, isDataFolder, isDataIn, mountsBelow } from '../../../postgres/files/data-entries.ts';
 import { isMissing, makeDirectory, removeTree, syncDirectory } from '../../../postgres/files/durable-file.ts';
@@ -27,7 +28,6 @@ import {
   unfinishedWork,
   unmark,
 } from '../data/unfinished.ts';
-import { serverShell } from '../server/server-shell.ts';
 import { stopImmediately } from '../server/stop-server.ts';
 import { expectOwnVolumes, linkedVolumes } from './own-volumes.ts';
 

@@ -1,10 +1,10 @@
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { programFile } from '../../../postgres/control/program.ts';
+import { serverShell } from '../../../postgres/control/server-shell.ts';
 import { linksIn } from '../../../postgres/files/links.ts';
 import { majorOnDisk } from '../../../postgres/files/recovery-signal.ts';
 import { type Volume, volumesOf } from '../../../slots/postgres/volumes.ts';
 import { identifiersOnDisk, keptLayout } from '../data/kept-layout.ts';
-import { serverShell } from '../server/server-shell.ts';
 import { foreignEvidence } from './volume-evidence.ts';
 
 /** The volumes of the data, or of the data that is being replaced. An interrupted copy may have filled them without creating the links. */

@@ -1,11 +1,11 @@
 import { isAbsolute, join } from 'node:path';
 import { storedFiles } from '../../../domain/stored-files.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
+import { serverShell } from '../../../postgres/control/server-shell.ts';
 import { namesIn } from '../../../postgres/files/data-directory.ts';
 import { fixedEntries, isDataFolder } from '../../../postgres/files/data-entries.ts';
 import { leadsToData, linksIn } from '../../../postgres/files/links.ts';
 import { moveContents } from '../data/staging.ts';
-import { serverShell } from '../server/server-shell.ts';
 
 /**
  * pg_rewind deletes every file that the source lacks, also in a volume for logs or backups that is mounted in the data

@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { describeError } from '../../../base/errors.ts';
+import { lastComplaint } from '../../../postgres/control/last-complaint.ts';
 import { excerptOf } from '../../../postgres/control/log-complaint.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { withAgentsProtection } from '../../../postgres/control/oom-protection.ts';
@@ -10,7 +11,6 @@ import { untilUnitHasEnded } from '../../../postgres/control/server-unit.ts';
 import type { ServerUser } from '../../../postgres/files/server-user.ts';
 import { type ProcessIdentity, spawnedWith } from '../../../process/process-table.ts';
 import { savedStartEnvironment, startedByAgent } from '../conf/kept-environment.ts';
-import { lastComplaint } from './last-complaint.ts';
 
 /** A server that this agent has started. It outlives the agent. */
 export interface Postmaster extends ProcessIdentity {

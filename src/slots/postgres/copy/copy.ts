@@ -1,3 +1,32 @@
+// The file copy: how a slot gets onto a standby that cannot create it.
+//
+// Before PostgreSQL 16 a standby cannot create a logical slot, and no version can create one in the past. But every version
+// reads `pg_replslot` when it starts. So the agent reads the slot from the primary over SQL, stops the standby, puts the slot
+// there, and starts it again.
+//
+// Copying the slot's state file alone gives a slot that looks right and loses data (FACTS 2). These go with it:
+//
+// - The snapshot at `restart_lsn`. Without it, decoding skips changes and raises no error.
+// - The WAL from `restart_lsn` on. A standby recycles WAL once more when it stops, so that is set aside first. A slot that is
+//   older than the standby's base backup brings its WAL along: the backup has the catalog rows, and the primary still retains
+//   the WAL. Those files are marked as archived, because an archive would refuse the duplicate forever.
+// - The rewrite mappings, which a standby without logical slots deletes. They are rebuilt from WAL instead of copied. One method
+//   then serves standbys, clones and existing backups, needs no privilege on the primary, and cannot race with a rewrite there.
+//   The cost is one read of the slot's WAL, and a dependency on the layout of one record type. Another layout counts as
+//   unreadable WAL.
+//
+// A healthy standby must not stay down because of us, and the agent can die between any two of `copySteps`. A damaged slot file
+// causes a PANIC at startup. So everything is written and synced in a staging folder before the stop, where a full disk costs
+// nothing, and little but renames remains. An intent file there tells the next agent that this one stopped the server. If the
+// server does not start with the slots, they are removed and it is started without them.
+//
+// Only the holder of the restart turn, a lock in Consul, stops its standby. A cascading standby waits up to ten seconds for its
+// upstream to copy first, because a restart there cuts the stream that protects catalog rows.
+//
+// Another manager may start the standby in between. Every step therefore checks that no server runs, and the copy starts over at
+// the cost of one more restart. A placeholder in `postmaster.pid` would prevent that start, but after a crash it would prevent
+// every start. Pausing Patroni would suspend failover for the whole cluster.
+
 import type { Clock } from '../../../base/clock.ts';
 import { describeError } from '../../../base/errors.ts';
 import type { CopyResult } from '../../../domain/local.ts';

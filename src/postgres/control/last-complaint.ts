@@ -1,5 +1,5 @@
-import { complaintIn } from '../../../postgres/control/log-complaint.ts';
-import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
+import { complaintIn } from './log-complaint.ts';
+import type { ManagedContext } from './managed-context.ts';
 import { serverShell } from './server-shell.ts';
 
 /**

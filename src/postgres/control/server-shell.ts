@@ -1,5 +1,5 @@
-import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
-import { inEnglish, runProgram } from '../../../postgres/control/program.ts';
+import type { ManagedContext } from './managed-context.ts';
+import { inEnglish, runProgram } from './program.ts';
 
 /**
  * Runs a shell script as the server's user. Links in a data directory are under that user's control, so a root agent
