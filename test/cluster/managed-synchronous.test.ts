@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { outlookOf } from '../../src/cluster/outlook.ts';
 import { parseLsn } from '../../src/domain/lsn.ts';
 import { run } from '../sandbox/run.ts';
-import { timeoutMs } from '../support/cluster-state.ts';
+import { timeoutMs, untilLeads } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { completePostgres } from '../support/majors.ts';
@@ -188,5 +188,27 @@ describe('ha: manage, synchronous_mode', { timeout: 4 * timeoutMs }, () => {
       },
       { what: 'the key sync to list the copy', timeoutMs },
     );
+  });
+});
+
+describe('ha: manage, synchronous_mode_strict', { timeout: 2 * timeoutMs }, () => {
+  const dynamicConfig = { synchronous_mode: true, synchronous_mode_strict: true };
+  const cluster = useCluster({ members: oneStandby, ha: 'manage', major: postgres!.major, dynamicConfig });
+
+  test('a standby that accepts no connections until a commit ends is listed, so that the commit can end', async () => {
+    await cluster().startAgents('alpha');
+    await untilLeads(cluster(), 'alpha');
+    const { server } = cluster().member('alpha');
+    const waitsFor = `select from pg_settings where name = 'synchronous_standby_names' and setting <> ''`;
+    await eventually(async () => (await server.query(waitsFor)).length === 1, { what: 'strict mode', timeoutMs });
+    // With more than 64 subtransactions, a standby cannot tell which ones are running.
+    const commit = server.query(
+      `begin; create table t (); ${'savepoint s; insert into t default values;'.repeat(70)} commit`,
+    );
+    const waiting = `select from pg_stat_activity where wait_event = 'SyncRep' and query ~ 'savepoint'`;
+    await expect.poll(() => server.query(waiting), { timeout: timeoutMs }).toHaveLength(1);
+    await cluster().startAgents('beta');
+    await commit;
+    expect((await cluster().read()).sync?.value?.data?.get('beta')?.id).toEqual(expect.any(String));
   });
 });

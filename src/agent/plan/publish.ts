@@ -58,7 +58,8 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const role = memberRole(view);
   const waits = handoverWaits(view);
   const formerPrimary = formerPrimaryReport(view);
-  const dataId = self.ha === 'manage' ? answeringServer(view.local)?.dataId : undefined;
+  // A standby can refuse connections until a commit ends that waits for it. It must be identified, and so listed, before that.
+  const dataId = self.ha === 'manage' ? (fresh ?? view.local.health.probe?.identity)?.dataId : undefined;
   const vote = ownVote(view);
   const { witness } = view.memory.lead.lease;
   const last = lastVerdicts(view);

@@ -90,7 +90,7 @@ function replaces(view: View, config: DynamicConfig, spare: Standby, standby: St
 }
 
 /**
- * Whether the member's key dates from before its server answered. Listed now, it would have no data identifier in the key `sync`,
+ * Whether the member's key dates from before its server ran. Listed now, it would have no data identifier in the key `sync`,
  * and a copy could take its place unnoticed (L9.14). A running server without an identifier never gets one (N14.1, N14.4).
  */
 function isUnidentified({ state, extras }: Member): boolean {

@@ -53,6 +53,7 @@ function probeOf(host: Host): Probe {
   const identity = {
     role: server.role,
     systemIdentifier,
+    dataId: server.dataId,
     timeline: server.branch.timeline,
     startedAtWallMs: server.starts,
   };
