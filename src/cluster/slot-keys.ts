@@ -1,3 +1,9 @@
+// Slots that are declared by a key of their own:
+//
+//   consul kv put service/shop/config/slots/orders '{"database": "shop", "plugin": "pgoutput"}'
+//
+// Consul accepts any value, so the agents judge each key here, and answer in `slotkeeper/config_status`. `consul/KEYS.md` has both formats.
+
 import { equal } from '../base/equal.ts';
 import { listed } from '../base/listed.ts';
 import { onceForEach } from '../base/once.ts';

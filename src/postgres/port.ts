@@ -8,7 +8,7 @@ import type { SkipWarning, SkipWindow, TimelineRange, WalReserve } from '../doma
 import type { ServerMonitor } from './monitor-port.ts';
 
 /**
- * The PostgreSQL server beside the agent. `client.ts` and `control.ts` are the real one; the simulator has its own.
+ * The PostgreSQL server beside the agent. `slots/postgres/local-server.ts` is the real one; the simulator has its own.
  * Every call is over soon after its signal is aborted.
  */
 export interface LocalServer {

@@ -1,3 +1,8 @@
+// The key `history`: where each timeline ended, in Patroni's format.
+//
+// A former primary, or a standby that was away, must know whether its WAL has left the cluster's history before it follows the
+// leader. Only the leader's server has that history, so its agent copies it into Consul (`publish.ts`).
+
 import type { HistoryEntry } from '../../domain/cluster.ts';
 import { configOf, freshLook } from '../../turn/select.ts';
 import { isOutdated } from '../../turn/snapshot-restore.ts';

@@ -1,9 +1,9 @@
 // The blocking query: how every agent follows the cluster's keys.
 //
-// Agents do not talk to each other. Each reads the whole prefix of its scope in one request, so the leader key, `status`,
-// `history`, `config` and the members' keys are always of the same Raft index. The request carries the last index, and Consul
-// holds it until there is a newer one. Polling would add its interval to every failover, and a query for each key would show
-// states that never existed.
+// Apart from failsafe mode, agents learn of each other only through Consul. Each reads the whole prefix of its scope in one
+// request, so the leader key, `status`, `history`, `config` and the members' keys are always of the same Raft index. The request
+// carries the last index, and Consul holds it until there is a newer one. Polling would add its interval to every failover, and
+// a query for each key would show states that never existed.
 //
 // Repeating the query with the index of the last answer is not enough (FACTS 5):
 //
@@ -17,7 +17,7 @@
 //   Consul answers another request after trouble.
 // - An error is an observation like any other. A watch that ended would leave the agent acting on old keys.
 //
-// `stepAfter` has these rules, and `expand` feeds each step into the next query.
+// `stepAfter`, `pauseAfter` and `heldRead` have these rules, and `expand` feeds each step into the next query.
 
 import {
   concatMap,

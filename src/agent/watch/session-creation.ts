@@ -7,8 +7,8 @@
 //
 // So the agent asks for the configured TTL, reads the bounds from a refusal (`consul/failure.ts`), and at once asks again with
 // the nearest allowed value. It remembers the bounds for later sessions. Everything that depends on the TTL then uses the
-// session's own value and not the configured one. Above all the lock delay grows with it, or a successor could take the key
-// while the longer lease still runs. `clampedFrom` keeps the configured value for the report.
+// session's own value and not the configured one. With `ha: manage` the lock delay grows with it, or a successor could take the
+// key while the longer lease still runs. `clampedFrom` keeps the configured value for the report.
 
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';

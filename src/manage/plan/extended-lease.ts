@@ -1,28 +1,29 @@
 // The lease: why two servers never accept writes, and a failover still need not take `ttl` (L1, L16). `docs/lease.md` has the
 // timings.
 //
-// Holding the leader key is not enough, because a leader that is cut off does not learn that it has lost it. So a leader accepts
-// writes only until a deadline on its own clock, counted from before it sent its last renewal (`turn/tenure.ts`). It fences 1.5
-// s earlier, and the lifeline does that if the agent cannot.
+// Holding the leader key is not enough, because a leader that is cut off does not learn that it has lost it. So its lease ends
+// on its own clock, counted from before it sent its last renewal (`turn/tenure.ts`). It fences 1.5 s earlier, and the lifeline
+// does that if the agent cannot. Only a pause and failsafe mode suspend this.
 //
 // The basic lease rests on the session, whose TTL and lock delay are each a third of `ttl`. Consul ends a session between one
 // and two TTLs after its last renewal, or at once if it is destroyed, which the lock delay covers. So the lease always ends
-// first, and 2 x TTL + delay equals `ttl`. But one number then decides both how long a failover takes and how long the primary
-// survives without Consul. The extended lease separates the two:
+// first, and 2 x TTL + delay is at most `ttl`. But one number then decides both how long a failover takes and how long the
+// primary survives without Consul. The extended lease separates the two:
 //
 // 1. The leader publishes its terms in `slotkeeper/lease`: a short lease, a long lease, and its witnesses. A member becomes one
 //    once it has logged in to the leader's server as a standby would. Without witnesses, only the long lease applies.
 // 2. It writes a heartbeat to `slotkeeper/beat` eight times per short lease, also while idle. Each renews both leases.
 // 3. A witness that misses two heartbeats logs in again. If that succeeds, it restarts its timer and sends one command, the
 //    voucher. The leader sees it in `pg_stat_activity`, which renews the short lease. Acknowledged WAL could not serve for this:
-//    after an interruption of 8 s, TCP's back-off can stall a stream for 13 s.
+//    after an interruption of 8 s, TCP's back-off can stall a stream for 13 s. And a witness knows what it has promised, so no
+//    WAL receiver has to be stopped before an eviction.
 // 4. A witness that has read no heartbeat and sent no voucher for a short lease publishes its consent, and stops vouching. After
 //    more than a long lease without Consul it starts counting again, because a restored snapshot may hide heartbeats.
 // 5. When all witnesses consent, one of them evicts the leader, except in a pause. The transaction checks the terms, the
 //    heartbeat, the consents and the configuration, and deletes the leader key. No lock delay follows.
 //
 // If the key disappears without a release or an eviction, candidates wait for the leader's bid, for all consents, or for the end
-// of the long lease. A lock delay of that length would instead make every such failover take 47 s.
+// of the long lease. A lock delay of that length would instead make every such failover take 47 s at `ttl: 30`.
 //
 // The terms change when a witness joins, leaves or restarts, with `failover_timeout` or the watchdog, and for a pause. After
 // other edits only `config_index` changes. Until the leader has read new terms back, it obeys the old and the new ones

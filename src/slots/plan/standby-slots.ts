@@ -2,7 +2,8 @@
 //
 // The plan compares the slots that the leader has published with those of the local server. It reacts to no event, so a missed
 // `status` or a restart of the agent loses nothing. It changes nothing unless that `status` is of the present term and of this
-// server's timeline, because slots on a new primary can be behind those on the former one.
+// server's timeline, because slots on a new primary can be behind those on the former one. Only a standby that is excluded drops
+// its copies on any timeline.
 //
 // Copy. A slot that is missing or unusable here is made from the template (`templates.ts`), by a file copy (`copy.ts`), or by
 // PostgreSQL itself (`native.ts`). `view/method.ts` chooses.
@@ -15,9 +16,9 @@
 //
 // Cleanup. A copy that nobody follows retains WAL and catalog rows forever, so it must go. Dropping every slot that `status`
 // lacks would be wrong: from 16 on a consumer can create its own slot on a standby, and nothing on disk tells that from a copy.
-// So the ledger lists copies before they are made, and any other slot is kept and reported. A former primary that no agent saw
-// as one therefore keeps its old slots. That costs disk space, whereas the opposite error costs a consumer's position. The last
-// copy of a slot that the primary has lost stays too, and nothing is dropped while Consul is silent.
+// So the ledger lists copies before they are made, and from 16 on any other slot is kept and reported. A former primary that no
+// agent saw as one therefore keeps its old slots. That costs disk space, whereas the opposite error costs a consumer's position.
+// The last copy of a slot that the primary has lost stays too, and no leftover is dropped while Consul is silent.
 
 import { currentStatus } from '../../cluster/members.ts';
 import { minLsn } from '../../domain/lsn.ts';

@@ -14,14 +14,14 @@
 // - The template must move, or it would retain WAL, but must never pass a slot that the standby has not heard of yet. So the
 //   primary sets the limit. `template_lsn` is the end of the WAL as read before the slots in the same poll, or the start of a
 //   slot that is still being created.
-// - A declared slot waits up to three seconds for the standbys' templates. Otherwise the first slot would be older than any
-//   template, and would reach the standbys only after its consumer had moved.
+// - A declared slot waits up to three seconds for the standbys' templates, or while an older transaction is open. Otherwise the
+//   first slot would be older than any template, and would reach the standbys only after its consumer had moved.
 // - For a slot that is older all the same, the template stands still until the consumer has passed it. If it kept following the
 //   primary, a lagging consumer would never do so. It gives up on a consumer that has not moved for half a minute, which would
 //   otherwise pin WAL. Such a slot needs a file copy, as does one with `two_phase`, which a slot's copy does not inherit.
 // - Creating the template waits until the primary logs its running transactions. The standby asks for that with `wants_snapshot`
-//   in its member key, and the primary logs them every 200 ms while that is set. It is state and not a message, so a restart of
-//   either side loses nothing.
+//   in its member key, and the primary logs them while that is set, at first every 200 ms (`snapshots.ts`). It is state and not
+//   a message, so a restart of either side loses nothing.
 
 import { currentStatus } from '../../cluster/members.ts';
 import { laneOf } from '../../domain/action-table.ts';

@@ -9,16 +9,16 @@
 // Turning feedback on everywhere would let any long query on any standby hold back VACUUM. Turning it on only where there are
 // copies leaves a gap at each standby in between. So a member publishes `needs_feedback`, and its upstream's agent turns
 // feedback on if it or any member below it needs that (`view/feedback.ts`, `plan/feedback.ts`). It is reset only if the agent
-// had set it and the primary's slots are known.
+// had set it and the primary's slots are known. A stale value on the upstream is cleared by switching feedback off for a moment.
 //
 // A setting proves nothing, because feedback is sent every ten seconds and a slot may be missing or invalidated. So each member
 // publishes the `catalog_xmin` of its physical slots, and `protectionOf` walks up the links and compares each with the copy's.
 //
 // The protection covers only what was still there when it began. The agent notes the `catalog_xmin` of the primary's slot at
-// that moment, and `protection.ts` requires that the copy needs nothing older. That value must have been read after the links
-// were protected, but the reports come from different hosts and Consul does not show when each was made. So the leader publishes
-// `members_index`, the newest member report that it had seen before it read its slots. The protection begins only with a
-// `status` that covers every link's report.
+// that moment, and `protection.ts` requires that the copy needs nothing older, or from 16 on has survived the replay up to
+// there. That value must have been read after the links were protected, but the reports come from different hosts and Consul
+// does not show when each was made. So the leader publishes `members_index`, the newest report of an upstream standby that it
+// had seen before it read its slots. The protection begins only with a `status` that covers every link's report.
 
 import { onceForEach, onceForEachPair, onceForEveryKey } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';

@@ -11,21 +11,21 @@
 //    invalidates a slot when it replays a conflicting removal, so it is enough that all WAL from before the protection is
 //    replayed. Earlier versions mark nothing, so the copy's own `catalog_xmin` must pass the point where the protection began.
 // 2. It decodes. PostgreSQL cannot report whether decoding can start at `restart_lsn`, so the ledger remembers the proof
-//    (`decodable.ts`): a snapshot on disk or delivered with the slot, a WAL record there with no running transactions, a past on
-//    a primary, or a moved `restart_lsn`. Without the WAL record, a synchronized slot that nobody reads would never be ready.
-//    Once a copy has had a snapshot, the proof needs that file. What follows `restart_lsn` needs a recent read (`reads.ts`). An
-//    advance fails for any cause that would stop a consumer in the same WAL. One to the copy's own position reads as much as any
-//    other, needs no free slot, and works before 16. Only a synchronized copy, which cannot be advanced, is read through a
-//    temporary one. Reads stop at the consumer's position, because a backlog has no bound. Their pause grows with the number of
-//    slots, which keeps their cost constant.
+//    (`decodable.ts`): a snapshot on disk or delivered with the slot, a WAL record there with no running transactions, the slot
+//    having been on this server while it was a primary, or a moved `restart_lsn`. Without the WAL record, a synchronized slot
+//    that nobody reads would never be ready. Once a copy has had a snapshot, the proof needs that file. What follows
+//    `restart_lsn` needs a recent read (`reads.ts`). An advance fails for any cause that would stop a consumer in the same WAL.
+//    An advance to the copy's own position reads as much as any other, needs no free slot, and works before 16. Only a
+//    synchronized copy, which cannot be advanced, is read through a temporary one. Reads stop at the consumer's position,
+//    because a backlog has no bound. Their pause grows with the number of slots, which keeps their cost constant.
 // 3. It outlives the promotion: the next checkpoint will not invalidate it, and no list of standbys will stall its consumer.
 //
 // A missing read is not a loss. A restart of the agent or a full `max_connections` ends `ready`, but proves nothing against the
 // copy. Treating it as a loss would block an election, or advise a new snapshot that nobody needs.
 //
-// Only claims about the copy decide its verdict. Room, limits and logins are problems of the member. They often affect every
-// standby, and `promotion_guard: require` would then leave the cluster without a primary. For the same reason, a slot that is
-// past `max_slot_wal_keep_size` everywhere excludes no candidate.
+// Only claims about the copy decide its verdict. Disk space, connection limits and logins are problems of the member. They often
+// affect every standby, and `promotion_guard: require` would then leave the cluster without a primary. For the same reason, a
+// slot that is past `max_slot_wal_keep_size` everywhere excludes no candidate.
 //
 // `verdict.ts` makes the verdicts. `withEvidence` has the last word on each, also on one that is remembered while there is no
 // leader.

@@ -9,15 +9,17 @@
 // Asking the consumers where they are does not work, because not all of them can be reached before the first write. The position
 // in `status` is seconds old. So the leader publishes a ceiling: the end of its WAL, plus what it would write at its present
 // pace until its lease is over. It raises the ceiling before half of that margin is used. Its successor passes the ceiling with
-// `pg_switch_wal()`, and publishes no `status` before then, because only the old one says how far to go.
+// `pg_switch_wal()`, and publishes no `status` before then, because only the old one says how far to go. A full disk, a WAL
+// limit or a missing privilege can shorten the skip, which is then reported.
 //
 // Every segment is written in full, so the margin is between 32 and 512 MiB. At 100 MB/s that covers five seconds of an isolated
-// leader; covering a whole lease would double the delay. A consumer that turns out to be further ahead is reported. Skipped WAL
-// is exempted from `max_slot_wal_keep_size` (`plan/wal-reserve.ts`), and does not count as lag.
+// leader. Covering a whole lease would make the failover much longer. A consumer that turns out to be further ahead is reported.
+// Skipped WAL is exempted from `max_slot_wal_keep_size` (`plan/wal-reserve.ts`), and does not count as lag.
 //
 // The skip helps only if nothing commits before it ends, which is the job of the write barrier
-// (`manage/postgres/promotion/barrier.ts`). Another program may promote without one. So the agent always reads the WAL between
-// the promotion and the ceiling afterwards, and records a gap if it finds a commit there (`plan/window-gaps.ts`).
+// (`manage/postgres/promotion/barrier.ts`). The barrier can end early. So after slotkeeper's own promotion the agent reads the
+// WAL up to the ceiling, and records a gap if it finds a commit there (`plan/window-gaps.ts`). After another program's promotion
+// it skips late, and reports the consumers that were ahead.
 //
 // A successor can fail before it has published its own ceiling. `successors.ts` adds a margin for each such promotion.
 

@@ -1,4 +1,4 @@
-// The drill: testing `ready` against PostgreSQL itself, without touching the cluster.
+// The drill: testing `ready` against PostgreSQL itself, without promoting a real server.
 //
 // The only complete test of a copy is to promote its standby and decode it. That would cost the standby, and a clone of a large
 // one takes hours. But logical decoding reads only the catalogs and the WAL, and no user table. So the drill promotes a copy
@@ -20,9 +20,9 @@
 // 6. It waits until the standby's real copy has reached the position where the comparison began. A copy that stays before it may
 //    be left from a dropped slot with the same name.
 //
-// The throw-away server's exit is the standby's failure, unless there is evidence that the drill caused it. After a failure, the
-// checksums of the standby's own WAL tell damage from other causes. A failure is stored only if it refutes `ready` or found
-// damaged WAL, because a record outlasts its cause.
+// If the throw-away server exits, the standby fails the drill, unless there is evidence that the drill caused it. After a
+// failure, the checksums of the standby's own WAL tell damage from other causes. A failure is stored only if it refutes `ready`
+// or found damaged WAL, because a record outlasts its cause.
 
 import { grouped } from '../../../base/grouped.ts';
 import { withTimeout } from '../../../base/with-timeout.ts';

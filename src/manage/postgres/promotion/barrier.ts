@@ -5,15 +5,18 @@
 //
 // - `default_transaction_read_only` is only a default, a synchronous wait follows the commit record, `pg_hba.conf` stops neither
 //   sessions nor workers, and a standby grants no lock that blocks writers.
-// - Terminating the sessions costs clients what Patroni keeps, and a terminated parallel query waits for the postmaster.
-// - `pre_auth_delay`, or a pipe among the configuration files, would outlast a killed command.
+// - Clients would lose terminated sessions, although those survive a promotion by Patroni. And a terminated parallel query waits
+//   for the postmaster.
+// - `pre_auth_delay`, or a pipe among the configuration files, could hold new connections, even for a postmaster that is process
+//   1. But they would keep doing so after the command was killed.
 // - No SQL writes WAL during recovery, so the skip cannot come first. A private start costs two restarts, and WAL of our own
 //   making would reach every standby and archive.
 //
 // So the barrier suspends the postmaster and its sessions with SIGSTOP. That includes logical replication connections, which can
 // run SQL, parallel workers, and extensions' workers that run during recovery. A suspended postmaster starts no autovacuum and
-// no other worker. Physical replication and the auxiliary processes keep running, because they cannot commit. So does the one
-// session that performs the skip. The promotion is signaled to the startup process directly.
+// no other worker. Physical replication and the auxiliary processes keep running, because they cannot commit. So do the sessions
+// of the promoting process, and Patroni's if it promotes. With `slotkeeper promote`, the agent's are suspended like any other,
+// whatever their `application_name`. The promotion is signaled to the startup process directly.
 //
 // A guard process sends the signals, and resumes everything when its owner ends or falls silent (`suspension.ts`). So the
 // barrier cannot outlast its owner, but it can end early, which is why the WAL is checked afterwards.
@@ -21,7 +24,8 @@
 // Recovery may wait for a suspended process, for a lock or a buffer pin. Instead of a list of safe moments there is one rule:
 // when recovery stands still for 200 ms, the startup process is suspended for a moment and the sessions run. The server remains
 // a standby meanwhile, so they cannot write. If that does not help, the postmaster runs too, which a parallel query needs in
-// order to end. `writer-hold.ts` keeps one side suspended at all times.
+// order to end. `writer-hold.ts` keeps one side suspended at all times. Only a session that blocks replay, and so the promotion
+// itself, is terminated.
 //
 // Linux does not suspend a postmaster that is process 1. That case is reported, and an init process fixes it.
 

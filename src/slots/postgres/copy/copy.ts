@@ -23,9 +23,9 @@
 // Only the holder of the restart turn, a lock in Consul, stops its standby. A cascading standby waits up to ten seconds for its
 // upstream to copy first, because a restart there cuts the stream that protects catalog rows.
 //
-// Another manager may start the standby in between. Every step therefore checks that no server runs, and the copy starts over at
-// the cost of one more restart. A placeholder in `postmaster.pid` would prevent that start, but after a crash it would prevent
-// every start. Pausing Patroni would suspend failover for the whole cluster.
+// Another manager may start the standby in between. Every step after the stop therefore checks that no server runs, and the copy
+// starts over at the cost of one more restart. A placeholder in `postmaster.pid` would prevent that start, but after a crash it
+// would prevent every start. Pausing Patroni would suspend failover for the whole cluster.
 
 import type { Clock } from '../../../base/clock.ts';
 import { describeError } from '../../../base/errors.ts';
