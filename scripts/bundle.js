@@ -14,6 +14,21 @@ const helpers = {
   'report/rest/front-thread.js': 'report/rest/front-thread.ts',
 };
 
+/**
+ * An `import` of a built-in module evaluates all its exports. For `node:http` those include a WebSocket client from Node.js 22 on,
+ * which takes 7 MiB in each heap, and delays the lifeline's release of the leader key.
+ * @type {import('esbuild').Plugin}
+ */
+const lazyBuiltIns = {
+  name: 'lazy built-ins',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^node:/ }, ({ path }) => ({ path, namespace: 'built-in' }));
+    bundler.onLoad({ filter: /^/, namespace: 'built-in' }, ({ path }) => ({
+      contents: `module.exports = globalThis.process.getBuiltinModule(${JSON.stringify(path)});`,
+    }));
+  },
+};
+
 /** The files of the bundles in dist/. */
 export const bundleFiles = ['program.bundle', 'program.bundle.map', 'program.cache', ...Object.keys(helpers)];
 
@@ -61,7 +76,7 @@ async function bundleHelper(root, entry, output) {
     entryPoints: [`src/${entry}`],
     outfile: `dist/${output}`,
     ...{ bundle: true, write: false, platform: 'node', target: 'node20', format: 'esm' },
-    plugins: [ownLocations(root, 'import.meta.url', dirname(output))],
+    plugins: [ownLocations(root, 'import.meta.url', dirname(output)), lazyBuiltIns],
   });
   for (const { path, text } of outputFiles) await replaceFile(path, text);
 }

@@ -1,7 +1,7 @@
 // Makes what people install, in `packages/`: `npm run package [-- --arch x64|arm64] [npm] [deb] [rpm] [image]`, all of it by default.
 // The packages bring their own Node.js along: distributions have none that is supported for as long as a database host runs.
 
-import { chmod, copyFile, cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { chmod, copyFile, cp, mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -19,6 +19,8 @@ import { put, removeExecutePermission } from './package/tree.ts';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const parts = join(root, 'scripts', 'package');
 const outputs = join(root, 'packages');
+/** A tool that is interrupted leaves the beginning of a package here, where nobody takes it for one. */
+const drafts = join(outputs, `.unfinished-${process.pid}`);
 const packingMs = 600_000;
 
 /** What Node.js, Debian, Red Hat and Docker call the same machine. */
@@ -40,12 +42,12 @@ type Maker = (tree: string, arch: Arch) => Promise<string>;
 
 const makers: Readonly<Record<string, Maker>> = {
   npm: async () => {
-    await run('npm', ['pack', '--ignore-scripts', '--pack-destination', outputs], { cwd: root, timeoutMs: packingMs });
-    return `packages/slotkeeper-${version}.tgz`;
+    await run('npm', ['pack', '--ignore-scripts', '--pack-destination', drafts], { cwd: root, timeoutMs: packingMs });
+    return finished(`slotkeeper-${version}.tgz`);
   },
 
   deb: async (tree, arch) => {
-    const file = join(outputs, debFile(arch));
+    const file = join(drafts, debFile(arch));
     const own = await mkdtemp(join(tmpdir(), 'slotkeeper-deb-'));
     try {
       // Hard links: the other packages must not get Debian's files.
@@ -55,13 +57,13 @@ const makers: Readonly<Record<string, Maker>> = {
     } finally {
       await rm(own, { recursive: true, force: true });
     }
-    return `packages/${debFile(arch)}`;
+    return finished(debFile(arch));
   },
 
   rpm: async (tree, arch) => {
     const top = await mkdtemp(join(tmpdir(), 'slotkeeper-rpm-'));
     const defined = {
-      ...{ _topdir: top, _rpmdir: outputs, _rpmfilename: '%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm' },
+      ...{ _topdir: top, _rpmdir: drafts, _rpmfilename: '%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm' },
       ...{ given_version: version, given_summary: summary, given_description: description, given_tree: tree },
       given_payload: compression.rpm,
     };
@@ -69,7 +71,7 @@ const makers: Readonly<Record<string, Maker>> = {
     const spec = join(parts, 'slotkeeper.spec');
     await run('rpmbuild', ['-bb', '--target', machines[arch].rpm, ...defines, spec], { timeoutMs: packingMs });
     await rm(top, { recursive: true });
-    return `packages/slotkeeper-${version}-1.${machines[arch].rpm}.rpm`;
+    return finished(`slotkeeper-${version}-1.${machines[arch].rpm}.rpm`);
   },
 
   image: async (_tree, arch) => {
@@ -82,6 +84,11 @@ const makers: Readonly<Record<string, Maker>> = {
     return tag;
   },
 };
+
+async function finished(file: string): Promise<string> {
+  await rename(join(drafts, file), join(outputs, file));
+  return `packages/${file}`;
+}
 
 function debFile(arch: Arch): string {
   return `slotkeeper_${version}_${machines[arch].deb}.deb`;
@@ -140,7 +147,7 @@ if (!(arch === 'x64' || arch === 'arm64') || unknown !== undefined) {
   process.exitCode = 2;
 } else {
   process.umask(0o022);
-  await mkdir(outputs, { recursive: true });
+  await mkdir(drafts, { recursive: true });
   const tree = await mkdtemp(join(tmpdir(), 'slotkeeper-package-'));
   try {
     await chmod(tree, 0o755);
@@ -155,6 +162,6 @@ if (!(arch === 'x64' || arch === 'arm64') || unknown !== undefined) {
       }
     }
   } finally {
-    await rm(tree, { recursive: true, force: true });
+    for (const folder of [tree, drafts]) await rm(folder, { recursive: true, force: true });
   }
 }

@@ -40,14 +40,12 @@ const tasks = {
 
   async bench(args) {
     await installDependencies();
-    await build();
-    await runTypeScript('test/bench/main.ts', args);
+    await runTypeScript('test/bench/main.ts', args, await builtForShippedNode());
   },
 
   async compare(args) {
     await installDependencies();
-    await build();
-    await runTypeScript('test/bench/compare/main.ts', args);
+    await runTypeScript('test/bench/compare/main.ts', args, await builtForShippedNode());
   },
 
   async build() {
@@ -116,18 +114,24 @@ const tasks = {
     if (isWholeRun) await build();
     const linted = isWholeRun && extent === 'ci' ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
-    const [checks, tests] = await Promise.all([
+    const runAll = async () => [
+      ...(isWholeRun && extent === 'ci' ? await runOnShippedNode(selectionOf([], false).vitest) : []),
+      await runTests(vitest, budgets),
+    ];
+    const [checks, runs] = await Promise.all([
       isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined, linted) : { passed: 0, failed: 0 },
-      runTests(vitest, budgets),
+      runAll(),
     ]);
-    const passed = checks.passed + tests.passed;
+    const sum = (field) => runs.reduce((total, each) => total + each[field], 0);
+    const passed = checks.passed + sum('passed');
     // A test that skips itself lacks a prerequisite.
     const isStrict = extent === 'ci' || extent === 'release';
-    const failed = checks.failed + tests.failed + (isStrict ? tests.skipped : 0);
+    const failed = checks.failed + sum('failed') + (isStrict ? sum('skipped') : 0);
     if (extent === 'tour') say('this was the tour; `npm test -- --help` lists all suites');
-    if (tests.skipped > 0) say(`${tests.skipped} skipped${isStrict ? ', which fails this run' : ''}`);
+    if (sum('skipped') > 0) say(`${sum('skipped')} skipped${isStrict ? ', which fails this run' : ''}`);
     console.log(`\n${passed} passed, ${failed} failed`);
-    if (failed > 0 || tests.exitCode !== 0) process.exitCode = tests.exitCode || 1;
+    const exitCode = runs.find((each) => each.exitCode !== 0)?.exitCode;
+    if (failed > 0 || exitCode !== undefined) process.exitCode = exitCode ?? 1;
   },
 
   /** The newest minor release of every major, whatever releases.ts names. What is on this machine already counts, too. */
@@ -235,7 +239,8 @@ const compiler = 'typescript-native/bin/tsc';
 /** Does not check types: that is the check `types`. */
 async function build() {
   const sources = filesBelow('src');
-  const fingerprint = createHash('sha256');
+  // The code cache serves only one version of Node.js.
+  const fingerprint = createHash('sha256').update(process.version);
   for (const file of [...sources, 'scripts/bundle.js', 'tsconfig.json', 'tsconfig.build.json', 'package-lock.json']) {
     const { mtimeMs, size } = statSync(join(root, file));
     fingerprint.update(`${file} ${mtimeMs} ${size}\n`);
@@ -296,16 +301,24 @@ async function check(names = Object.keys(checks), linted = ['.']) {
   return { passed, failed: exitCodes.length - passed };
 }
 
-async function runTests(args, budgets) {
+/** The README's two commands, on the Node.js of the packages. */
+async function runOnShippedNode(tour) {
+  const node = await builtForShippedNode();
+  const exitCode = await runToEnd(node, ['--import', 'tsx', 'test/demo/main.ts']);
+  const demo = { passed: Number(exitCode === 0), failed: Number(exitCode !== 0), skipped: 0, exitCode };
+  if (interruptedBy !== undefined) throw new ChildFailed('demo', 128 + constants.signals[interruptedBy], false);
+  return [demo, await runTests(tour, {}, { node, env: { SLOTKEEPER_TEST_EXTENT: 'tour' } })];
+}
+
+async function runTests(args, budgets, { node = process.execPath, env = {} } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'slotkeeper-tally-'));
   const tally = join(folder, 'tally.json');
   try {
     const vitest = [join('node_modules', 'vitest', 'vitest.mjs'), 'run', ...args];
-    const exitCode = await runToEnd(
-      process.execPath,
-      [...vitest, '--reporter=default', '--reporter=./scripts/tally.js'],
-      { env: { SLOTKEEPER_TALLY: tally, SLOTKEEPER_BUDGETS: JSON.stringify(budgets) }, passCtrlC: true },
-    );
+    const exitCode = await runToEnd(node, [...vitest, '--reporter=default', '--reporter=./scripts/tally.js'], {
+      env: { ...env, SLOTKEEPER_TALLY: tally, SLOTKEEPER_BUDGETS: JSON.stringify(budgets) },
+      passCtrlC: true,
+    });
     if (interruptedBy !== undefined) {
       await untilSandboxesAreGone();
       throw new ChildFailed('vitest', 128 + constants.signals[interruptedBy], false);
@@ -332,8 +345,16 @@ async function untilSandboxesAreGone() {
 
 let interruptedBy;
 
-async function runTypeScript(file, args) {
-  await run(process.execPath, ['--import', 'tsx', file, ...args]);
+/** Resolves to the Node.js of the packages, which is fetched on first use. */
+async function builtForShippedNode() {
+  const { tsImport } = await import('tsx/esm/api');
+  const node = await (await tsImport('../test/sandbox/shipped-node.ts', import.meta.url)).shippedNode();
+  await run(node, [join('scripts', 'bootstrap.js'), 'build']);
+  return node;
+}
+
+async function runTypeScript(file, args, node = process.execPath) {
+  await run(node, ['--import', 'tsx', file, ...args]);
 }
 
 async function run(command, args, { explain = false } = {}) {

@@ -16,7 +16,7 @@ interface Tuning {
 const forFewSlots: Tuning = {
   fromSlots: 0,
   youngMiB: 4,
-  flags: ['--no-sparkplug', '--no-turbofan', '--heap-growing-percent=50'],
+  flags: ['--no-sparkplug', '--no-maglev', '--no-turbofan', '--heap-growing-percent=50'],
 };
 
 const forMoreSlots: readonly Tuning[] = [

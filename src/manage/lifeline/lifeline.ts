@@ -7,7 +7,7 @@
 // So a second, small process holds the lease's deadline. The agent sends it each renewal through a pipe, and begins nothing that
 // lets the server accept writes before the lifeline has confirmed that (`agent/act/guard.ts`). At the deadline the lifeline
 // stops the server, whatever became of the agent (`decision.ts`). It records its guard in a file, so the lifeline of the next
-// agent can take over, and an agent that returns within the lease costs no outage.
+// agent can take over, and an agent that returns within the lease costs a working primary no outage.
 //
 // The lifeline also releases the leader key. A session bound to a health check would free the key only after a lock delay that
 // outlasts the lease. The lifeline knows that the server is down, so it deletes the key, checking session and term, and no delay
@@ -54,12 +54,15 @@ export interface LifelineProcess extends Lifeline {
   readonly problems$: Observable<ProblemChange>;
 }
 
-/** The heap stays small, and one thread is enough: it only ever handles a few lines a second. */
+/** The heap stays small, and it needs neither a second thread nor a compiler: it only ever handles a few lines a second. */
 const nodeOptions = [
   '--max-old-space-size=16',
   '--max-semi-space-size=1',
   '--single-threaded',
   '--v8-pool-size=0',
+  '--no-sparkplug',
+  '--no-maglev',
+  '--no-turbofan',
   '--expose-gc',
 ];
 /** A lifeline that does not answer within this time is replaced. */

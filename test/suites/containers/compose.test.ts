@@ -98,7 +98,7 @@ async function printLogs(): Promise<void> {
 beforeAll(async () => {
   const engine = await openEngine(sandbox);
   const images = {
-    NODE_IMAGE: 'node:20-bookworm-slim',
+    NODE_IMAGE: 'node:26-bookworm-slim',
     POSTGRES_IMAGE: 'postgres:18-bookworm',
     CONSUL_IMAGE: 'hashicorp/consul:1.20',
     HAPROXY_IMAGE: 'haproxy:2.8',

@@ -7,6 +7,7 @@ import process from 'node:process';
 import { findConsul, findPostgres } from '../../sandbox/locate.ts';
 import type { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
+import { shippedNode } from '../../sandbox/shipped-node.ts';
 import { debianPackages, librariesOf } from '../consumers/debian.ts';
 import { debianRoot } from '../hosts/hosts.ts';
 import { docker, dockerMs, type Engine } from './engine.ts';
@@ -23,9 +24,9 @@ const fromHost =
     importHostImage(sandbox, tag, await describe(sandbox));
 
 const standIns = {
-  'node:20-bookworm-slim': fromHost(async (sandbox) => ({
+  'node:26-bookworm-slim': fromHost(async (sandbox) => ({
     ...(await offlineNpm(sandbox, projectRoot)),
-    programs: [process.execPath],
+    programs: [await shippedNode()],
   })),
   'postgres:15-bookworm': fromHost(() => postgresImage(15)),
   'postgres:16-bookworm': fromHost(() => postgresImage(16)),
