@@ -349,6 +349,7 @@ export function agentSettings(config: AgentConfig, agentVersion: string): AgentS
       checkIntervalSeconds: consul.serviceCheckIntervalSeconds,
       ...(consul.serviceMaxLagBytes === undefined ? {} : { maxLagBytes: consul.serviceMaxLagBytes }),
       hasSlotsStatus: consul.serviceSlotsStatus === true,
+      checksOwnSlots: consul.checksOwnSlots === true,
       tlsSkipVerify: true,
       tlsServerName: consul.serviceCheckTlsServerName,
     },

@@ -30,7 +30,7 @@ export async function runCommandLine(
     };
 
   const fileOptions = async (config: string | undefined, ha: string | undefined): Promise<AgentFileOptions> => ({
-    configFile: await agentFileOf(config, terminal.env),
+    configFile: await agentFileOf(config, terminal),
     ha: ha ?? null,
   });
 

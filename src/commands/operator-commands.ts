@@ -225,7 +225,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
           .example('$0 upgrade --undo', 'Revert to the old data directory'),
       run(async (args) => {
         const { undo, force } = args;
-        const configFile = await agentFileOf(args.config, terminal.env);
+        const configFile = await agentFileOf(args.config, terminal);
         if (undo)
           return (await import('./upgrade/upgrade-undo.ts')).undoUpgrade({ configFile, ha: null, force }, terminal);
         return (await import('./upgrade/upgrade.ts')).upgrade(

@@ -69,7 +69,7 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
     "Write the agent's configuration file: detect settings from this host and Consul, and ask for the rest",
     (y) =>
       y
-        .positional('config', { ...configFileArgument, describe: 'File to write; overrides PATRONICTL_CONFIG_FILE' })
+        .positional('config', { ...configFileArgument, describe: 'File to write' })
         .option('yes', {
           alias: 'y',
           type: 'boolean',
@@ -99,7 +99,7 @@ export function withSetupCommand<T>(program: Argv<T>, run: Run, terminal: Termin
       const { init } = await import('./init/init.ts');
       const { yes, force } = args;
       const { env } = terminal;
-      const configFile = await agentFileOf(args.config, env);
+      const configFile = await agentFileOf(args.config, terminal);
       if (args.config === undefined && configFile !== defaultConfigFile)
         await (await import('./init/place.ts')).refusePatronisFile(configFile);
       const port = args.port ?? (env['PGPORT'] === undefined ? null : Number(env['PGPORT']));

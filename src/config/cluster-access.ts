@@ -62,14 +62,15 @@ export function accessFile(options: AccessOptions, env: Environment, defaultFile
   return path === '' ? null : path;
 }
 
-/** Whether the file has settings, but none that describe a member, like a patronictl.yaml. */
-export async function isForClientsOnly(path: string): Promise<boolean> {
+/** `for_clients`: it has settings, but none that describe a member, like a patronictl.yaml. An unreadable file may be a member's. */
+export async function contentsOf(path: string): Promise<'nothing' | 'for_clients' | 'for_member'> {
   const sources = await readSources(path);
   const document = 'problems' in sources ? sources : readDocument(sources, {}, []);
-  if ('problems' in document || document.isEmpty) return false;
+  if ('problems' in document) return 'for_member';
+  if (document.isEmpty) return 'nothing';
   const describesMember: Field<boolean> = (value) =>
     ['name', 'postgresql'].some((key) => !isAbsent(valueAt(value, [key])));
-  return document.decode(describesMember).read === false;
+  return document.decode(describesMember).read === false ? 'for_clients' : 'for_member';
 }
 
 /** With `--consul` this host's file is not read: a Consul of another cluster must not get this one's token. */

@@ -12,7 +12,7 @@ import { defaultConfig } from '../domain/default-config.ts';
 import { step } from '../domain/hints/steps.ts';
 import type { Problem } from '../domain/problem.ts';
 import { mostSlots } from '../domain/slot-limit.ts';
-import { type DeclaredSlot, slotNamePattern } from '../domain/slot.ts';
+import { type DeclaredSlot, isInternalSlotName, slotNamePattern } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
 import { slotsBesidePatroni } from './beside-patroni.ts';
 import { excusedInCluster } from './excuses.ts';
@@ -40,7 +40,7 @@ import {
   wrong,
 } from './field.ts';
 import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from './invalid-slots.ts';
-import { issuesOf } from './issues.ts';
+import { areHarmless, issuesOf } from './issues.ts';
 import { withEarlierValues } from './later-checks.ts';
 import { leadSettings, observedLead } from './lead.ts';
 import { misplacedFinding, type MisplacedKey, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
@@ -119,7 +119,10 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
     what: `${problem.what}${onlyForLeading}`,
   }));
   const problems = [...problemsOf(findings, wording), ...warnings];
-  const report = problems.length === 0 ? { problems } : { problems, issues: issuesOf(findings) };
+  const report =
+    problems.length === 0
+      ? { problems }
+      : { problems, issues: issuesOf(findings), isHarmless: areHarmless([...findings, ...advice]) };
   const misspelled = findings.filter(({ kind }) => kind === 'unknown_key');
   const invalidSlots = invalidSlotNames(findings);
   if (misspelled.length + misplaced.length + invalidSlots.size + excused.length > 0 && lastGood !== undefined) {
@@ -250,6 +253,11 @@ const pauseSetting = setting(
   optional(bool, defaultConfig.pause),
 );
 
+const compactStatusSetting = setting(
+  'with more than 100 logical slots, write `status` in format version 2, which is smaller but which releases before 0.3.0 cannot read',
+  optional(bool, false),
+);
+
 const ignoreSlotsSetting = setting(
   'slots that slotkeeper ignores, unless they are declared',
   optional(ignoreSlots, []),
@@ -261,6 +269,7 @@ export const clusterSettings: About = {
   shape: {
     ...timeSettings,
     pause: pauseSetting,
+    compact_status: compactStatusSetting,
     'slots.<name>': declaredSlots,
     ignore_slots: ignoreSlotsSetting,
     failover_slots: failoverSlots,
@@ -274,11 +283,22 @@ function readConfig(
   const read = <T>(key: string, field: Field<T>): T | typeof wrong => field(ownValue(document, key), child(place, key));
   const times = readTimes(document, place);
   const pause = read('pause', pauseSetting);
+  const isCompact = read('compact_status', compactStatusSetting);
   const slots = readSlots(document, place);
   const matchers = read('ignore_slots', ignoreSlotsSetting);
   const ours = read('failover_slots', failoverSlots);
   if (times === wrong || pause === wrong || slots === wrong || matchers === wrong || ours === wrong) return wrong;
-  return { ...times, pause, slots, ignoreSlots: matchers.map(matcherOf), failoverSlots: ours, patroni: null };
+  if (isCompact === wrong) return wrong;
+  const format = isCompact ? { compactStatus: isCompact } : {};
+  return {
+    ...times,
+    ...format,
+    pause,
+    slots,
+    ignoreSlots: matchers.map(matcherOf),
+    failoverSlots: ours,
+    patroni: null,
+  };
 }
 
 function matcherOf(matcher: {
@@ -327,7 +347,10 @@ function readSlotMap(
   const slots = new Map<string, DeclaredSlot>();
   for (const [name, declared] of Object.entries(value)) {
     const slot = readSlot(name, declared, child(place, name));
-    if (slot !== wrong && isMeantFor(document, declared)) slots.set(name, slot);
+    if (isInternalSlotName(name)) {
+      const allowed = 'any slot that PostgreSQL does not create itself';
+      place.report({ kind: 'unused', path: child(place, name).path, found: null, allowed, isMissed: true });
+    } else if (slot !== wrong && isMeantFor(document, declared)) slots.set(name, slot);
   }
   return slots;
 }

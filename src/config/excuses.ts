@@ -5,14 +5,8 @@ import { holdsAnything } from '../domain/config-document.ts';
 import { type About, described, type Field, type Finding, isAbsent, isMap, ownValue, valueAt, wrong } from './field.ts';
 import { slotEntryOf } from './invalid-slots.ts';
 import { excuse, type Excused, withEarlierValues } from './later-checks.ts';
-import { isSafeguard } from './safeguards.ts';
+import { isSafeguard, protectsData } from './safeguards.ts';
 import type { Path, ReleaseMode } from './strict-settings.ts';
-
-/** Without these, a slot is dropped or a commit can be lost. */
-const protectsData: readonly string[] = [
-  ...['slots', 'permanent_slots', 'permanent_replication_slots', 'ignore_slots', 'failover_slots'],
-  ...['synchronous_mode', 'synchronous_mode_strict', 'standby_cluster'],
-];
 
 /**
  * The findings of a cluster configuration. An error in a slot's entry stays one, because it affects only that slot. So does one in a

@@ -26,6 +26,8 @@ export interface Finding {
   readonly meant?: string;
   /** The value that is used instead of an invalid one. It makes the finding a warning. */
   readonly used?: string;
+  /** Of `unused`: a slot or a safeguard is declared here in vain, so the configuration is in effect only in part. */
+  readonly isMissed?: true;
 }
 
 /** The position of a field in the document, and the function that takes its findings. */

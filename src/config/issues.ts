@@ -18,16 +18,27 @@ const states: Readonly<Record<Finding['kind'], string>> = {
 
 /** The findings without the values that were found, errors first. */
 export function issuesOf(findings: readonly Finding[]): readonly ConfigIssue[] {
-  const sorted = findings.toSorted((a, b) => Number(isMistake(b)) - Number(isMistake(a)));
+  const sorted = findings.toSorted((a, b) => Number(isError(b)) - Number(isError(a)));
   const issues = sorted.slice(0, mostListed).map((finding): ConfigIssue => ({
-    severity: isMistake(finding) ? 'error' : 'warning',
+    severity: isError(finding) ? 'error' : 'warning',
     path: printable(finding.path.join('.').slice(0, longestPath)),
     message: `${states[finding.kind]}${finding.allowed}${remarkOn(finding)}`,
   }));
   const next = sorted[mostListed];
   if (next === undefined) return issues;
   const message = `and ${sorted.length - mostListed} more problems`;
-  return [...issues, { severity: isMistake(next) ? 'error' : 'warning', message }];
+  return [...issues, { severity: isError(next) ? 'error' : 'warning', message }];
+}
+
+function isError(finding: Finding): boolean {
+  return isMistake(finding) || finding.isMissed === true;
+}
+
+/** Whether all findings are about keys that nothing reads, and that hide nothing which protects data. Patroni's files have such keys. */
+export function areHarmless(findings: readonly Finding[]): boolean {
+  return findings.every(
+    (finding) => (finding.kind === 'unused' || finding.kind === 'unknown_key') && !isError(finding),
+  );
 }
 
 function remarkOn({ meant, used }: Finding): string {

@@ -1,5 +1,6 @@
-import { patchConfigDocument, type ConfigDocument } from '../domain/config-document.ts';
-import { isAbsent, isMap, type Finding, valueAt } from './field.ts';
+import { type ConfigDocument, patchConfigDocument } from '../domain/config-document.ts';
+import { type Finding, isAbsent, isMap, valueAt } from './field.ts';
+import { isSafeguard, protectsData } from './safeguards.ts';
 
 type Path = readonly string[];
 
@@ -34,7 +35,15 @@ export function misplacedKeys(
 export function misplacedFinding({ found, meant }: MisplacedKey): Finding {
   const name = meant.join('.');
   const allowed = `${name}, which keeps its last valid value until this is corrected`;
-  return { kind: 'unused', path: found, found: null, note: `did you mean ${name}?`, allowed };
+  const isMissed = protectsData.includes(meant[0] ?? '') || isSafeguard(meant);
+  return {
+    kind: 'unused',
+    path: found,
+    found: null,
+    note: `did you mean ${name}?`,
+    allowed,
+    ...(isMissed ? { isMissed } : {}),
+  };
 }
 
 /** The document with the values that the intended settings have in `lastGood`. */

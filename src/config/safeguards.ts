@@ -1,3 +1,9 @@
+/** Without these, a slot is dropped or a commit can be lost. */
+export const protectsData: readonly string[] = [
+  ...['slots', 'permanent_slots', 'permanent_replication_slots', 'ignore_slots', 'failover_slots'],
+  ...['synchronous_mode', 'synchronous_mode_strict', 'standby_cluster'],
+];
+
 /**
  * Settings of the agent's file whose default is unsafe for someone who meant to set them: it has no authentication, TLS or
  * fencing, or it addresses another cluster or server. Each is the end of a path.

@@ -63,6 +63,7 @@ export function decodeKeys(
   const keys = { ...assemble(read.index, parts), slotKeys: slotKeysOf(parts, previous) };
   const patroniCandidates = patroniCandidatesIn(names, read);
   const namesakes = namesakesIn(names, read);
+  const nearMisses = nearMissesIn(names, read);
   const ofPatroni = `${names.prefix}initialize`;
   const patroniIdentifier =
     ofPatroni === names.initialize ? null : read.entries.find(({ key }) => key === ofPatroni)?.value;
@@ -70,8 +71,21 @@ export function decodeKeys(
     ...(patroniIdentifier == null ? {} : { patroniIdentifier }),
     ...(names.patroniMembersPrefix === undefined ? {} : { patroniCandidates }),
     ...(namesakes.length === 0 ? {} : { namesakes }),
+    ...(nearMisses.size === 0 ? {} : { nearMisses }),
   };
   return { keys: { ...keys, ...optional }, parts };
+}
+
+/** Such as `config.json`, `Config`, `slots/orders` and `slotkeeper/config`, but not a backup such as `config.old`. */
+const nearMiss = /^(slotkeeper\/)?(config(s|uration)?|slots?)(\.json|\.ya?ml)?(\/|$)/i;
+
+function nearMissesIn(names: ScopeKeys, { entries }: PrefixRead): ReadonlyMap<string, number> {
+  const found = new Map<string, number>();
+  for (const { key, modifyIndex } of entries) {
+    const path = key.slice(names.prefix.length);
+    if (nearMiss.test(path) && !key.endsWith('/') && placeOf(names, key) === null) found.set(path, modifyIndex);
+  }
+  return found;
 }
 
 function namesakesIn({ namesakesPrefix: prefix }: ScopeKeys, { entries }: PrefixRead): readonly Namesake[] {
@@ -103,6 +117,7 @@ export function sameContent(before: Decoded, after: Decoded): boolean {
   if (before.parts.size !== after.parts.size) return false;
   if (!equal(before.keys.patroniCandidates, after.keys.patroniCandidates)) return false;
   if (before.keys.patroniIdentifier !== after.keys.patroniIdentifier) return false;
+  if (!equal(before.keys.nearMisses, after.keys.nearMisses)) return false;
   if (!equal(before.keys.namesakes, after.keys.namesakes)) return false;
   return [...after.parts].every(([name, part]) => before.parts.get(name) === part);
 }
@@ -195,10 +210,15 @@ const decoders: {
 function decodeConfigValue(
   entry: KvEntry,
   decodeConfig: DecodeConfig,
-): Pick<NonNullable<ClusterKeys['config']>, 'value' | 'problem' | 'issues'> {
-  const { config, problems, issues } = decodeConfig(entry.value ?? '');
+): Pick<NonNullable<ClusterKeys['config']>, 'value' | 'problem' | 'issues' | 'isHarmless'> {
+  const { config, problems, issues, isHarmless } = decodeConfig(entry.value ?? '');
   const problem = problems.length === 0 ? null : problems.map(({ what }) => what).join('; ');
-  return { value: config, problem, ...(issues === undefined ? {} : { issues }) };
+  return {
+    value: config,
+    problem,
+    ...(issues === undefined ? {} : { issues }),
+    ...(isHarmless === true ? { isHarmless } : {}),
+  };
 }
 
 /** The key `initialize`: a system identifier, or nothing while somebody is bootstrapping the cluster. */

@@ -1,5 +1,5 @@
-import type { ConfigIssue, ConfigStatus } from './config-status.ts';
-import type { DynamicConfig, Tags } from './config.ts';
+import type { ConfigStatus } from './config-status.ts';
+import type { DecodedConfig, DynamicConfig, Tags } from './config.ts';
 import type { ConsumerLogin } from './consumer-login.ts';
 import type { ConsumerReport } from './consumer.ts';
 import type { FormerPrimaryReport, Unverified } from './former-primary.ts';
@@ -319,7 +319,7 @@ export interface ClusterKeys {
   readonly index: number;
   readonly initialize: Key<string> | null;
   /** The document alone. Read the configuration with `configIn`, which also knows the defaults and the slot keys. */
-  readonly config: (Key<DynamicConfig> & { readonly issues?: readonly ConfigIssue[] }) | null;
+  readonly config: (Key<DynamicConfig> & Pick<DecodedConfig, 'issues' | 'isHarmless'>) | null;
   /** The text of the key `config` as in Consul, even if it is invalid. People read and edit this text. */
   readonly configText: string | null;
   /** The keys below `config/`, by their names below the scope. */
@@ -332,6 +332,8 @@ export interface ClusterKeys {
   readonly patroniCandidates?: ReadonlyMap<string, string | null>;
   /** Beside Patroni: its key `initialize`. Absent = it has none. */
   readonly patroniIdentifier?: string;
+  /** The `ModifyIndex` of each key that is not read but looks like configuration, by its name below the scope; absent = none. */
+  readonly nearMisses?: ReadonlyMap<string, number>;
   /** Absent = none. */
   readonly namesakes?: readonly Namesake[];
   readonly status: Key<Status> | null;

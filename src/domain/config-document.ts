@@ -43,8 +43,12 @@ function noJson(text: string): NoDocument {
   const found = jsonErrorIn(text);
   if (found === null) return noDocument('config_json', 'is not JSON: it cannot be parsed');
   const { line, column, expected } = found;
-  const issue: ConfigIssue = { severity: 'error', message: `expected ${expected}`, line, column };
-  return { code: 'config_json', error: `is not JSON: ${issueText(issue)}`, issue };
+  const issue: ConfigIssue = { severity: 'error', message: `not JSON: expected ${expected}`, line, column };
+  return {
+    code: 'config_json',
+    error: `is not JSON: ${issueText({ ...issue, message: `expected ${expected}` })}`,
+    issue,
+  };
 }
 
 /** Null = not a JSON object, or one that exceeds the limits. A message about that needs the cause from `readConfigDocument`. */

@@ -130,6 +130,8 @@ export interface DynamicConfig {
   readonly loopWait: number;
   readonly retryTimeout: number;
   readonly pause: boolean;
+  /** `status` may have format version 2 although version 1 would fit; absent = no. */
+  readonly compactStatus?: true;
   readonly slots: ReadonlyMap<string, DeclaredSlot>;
   /** Slots whose entries have errors; absent = none. They are not in `slots`, and must not be dropped for that. */
   readonly invalidSlots?: ReadonlySet<string>;
@@ -158,6 +160,8 @@ export interface DecodedConfig {
   readonly problems: readonly Problem[];
   /** The same problems for the key `config_status`; absent = none. */
   readonly issues?: readonly ConfigIssue[];
+  /** The problems are only stray keys, which do not affect the health. */
+  readonly isHarmless?: boolean;
   /** The JSON text of `config`, if misspelled keys were replaced. */
   readonly text?: string;
 }

@@ -18,15 +18,18 @@ export interface SlotKey {
   readonly issues: readonly ConfigIssue[];
 }
 
+/** The answer to a key that looks like configuration, but has a name that nothing reads. */
+export const notRead: ConfigIssue = {
+  severity: 'error',
+  message: `the key is not read; a slot belongs in ${slotKeysFolder}<name>, and any other setting in the key config`,
+};
+
 const forms = '{"database": …, "plugin": …} or {"type": "physical"}';
 
 /** Reads the key with this name below the scope. `decode` judges it as an entry of `slots`, so both have the same rules. */
 export function decodeSlotKey(path: string, text: string, decode: (raw: string) => DecodedConfig): SlotKey {
   const name = path.startsWith(slotKeysFolder) ? path.slice(slotKeysFolder.length) : '';
-  if (name === '' || name.includes('/')) {
-    const message = `the key is not read; a slot belongs in ${slotKeysFolder}<name>, and any other setting in the key config`;
-    return { name: null, text, slot: null, issues: [{ severity: 'error', message }] };
-  }
+  if (name === '' || name.includes('/')) return { name: null, text, slot: null, issues: [notRead] };
   const invalid = (issue: ConfigIssue): SlotKey => ({ name, text, slot: null, issues: [issue] });
   const read = readConfigDocument(text);
   if ('error' in read) return invalid(read.issue);

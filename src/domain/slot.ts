@@ -10,6 +10,14 @@ export const slotNamePattern = /^[a-z0-9_]{1,63}$/;
 export const tableSyncSlotPattern = /^pg_[0-9]+_sync_[0-9]+_[0-9]+$/;
 
 /**
+ * Whether PostgreSQL creates and drops a slot of this name itself: for a table synchronization, or from 19 on for conflict detection.
+ * Nobody can usefully declare one.
+ */
+export function isInternalSlotName(name: string): boolean {
+  return name === 'pg_conflict_detection' || tableSyncSlotPattern.test(name);
+}
+
+/**
  * The name of a member's physical slot, by Patroni's rule. Letters become lower case, `-` and `.` become `_`, and other
  * characters their code point in decimal (`u0058`). At most 63 characters. Two members can get the same name.
  * For the name in an existing cluster, use `memberSlotIn`.

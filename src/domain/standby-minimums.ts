@@ -9,3 +9,8 @@ export const standbyMinimumLabels: Readonly<Record<string, string>> = {
   max_prepared_transactions: 'max_prepared_xacts setting',
   max_locks_per_transaction: 'max_locks_per_xact setting',
 };
+
+/** The defaults among them that depend on the server's version. PostgreSQL 19 doubled this one, for a lock table of the same capacity. */
+export function defaultsOfMajor(major: number): Readonly<Record<string, string>> {
+  return { max_locks_per_transaction: major >= 19 ? '128' : '64' };
+}

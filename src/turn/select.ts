@@ -10,7 +10,13 @@ import type { ConsumerLogin } from '../domain/consumer-login.ts';
 import type { FailoverRequest } from '../domain/lead.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import type { ServerLook } from '../domain/server.ts';
-import { type LogicalSlot, type PhysicalSlot, type Slot, tableSyncSlotPattern } from '../domain/slot.ts';
+import {
+  isInternalSlotName,
+  type LogicalSlot,
+  type PhysicalSlot,
+  type Slot,
+  tableSyncSlotPattern,
+} from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
 import { endOfTimeline } from '../domain/timeline-end.ts';
 import { isSameHost } from '../domain/url.ts';
@@ -130,9 +136,9 @@ export function isIgnored(config: Pick<DynamicConfig, 'ignoreSlots' | 'slots'> |
 
 type NamedSlot = Pick<PhysicalSlot, 'type' | 'name'> | Pick<LogicalSlot, 'type' | 'name' | 'database' | 'plugin'>;
 
-/** Slots that are never followed: temporary ones, and table synchronization slots, which have rules of their own. */
+/** Slots that are never followed: temporary ones, and PostgreSQL's own. Those of a table synchronization have rules of their own. */
 export function isTransient(slot: Slot): boolean {
-  return slot.temporary || (slot.type === 'logical' && tableSyncSlotPattern.test(slot.name));
+  return slot.temporary || isInternalSlotName(slot.name);
 }
 
 /** A logical slot that standbys should have, as the primary's `status` describes it. */

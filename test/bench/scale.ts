@@ -1,6 +1,7 @@
 import { loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { describeError } from '../../src/base/errors.ts';
+import { mostInFirstFormat } from '../../src/cluster/status-format.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { round, seriesOf } from '../support/figures/statistics.ts';
 import { slotNames } from '../support/many-slots.ts';
@@ -65,7 +66,8 @@ export async function measureScale(sandbox: Sandbox, bench: ScaleBench): Promise
       : null;
   const databases = Array.from({ length: Math.min(slots, mostDatabases) }, (_, index) => `db${index}`);
   const pair = await startPair(sandbox, {
-    ...{ major, synchronous, dcs, maxReplicationSlots: slots + 20 },
+    ...{ major, synchronous, maxReplicationSlots: slots + 20 },
+    dcs: bench.keeper.kind === 'slotkeeper' && slots > mostInFirstFormat ? { ...dcs, compact_status: true } : dcs,
     keeper: probe === null ? bench.keeper : { kind: 'slotkeeper', program: probe.program },
     prepare: (primary) => createDatabases(primary, databases),
   });

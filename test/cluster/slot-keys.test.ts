@@ -3,7 +3,8 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
 import type { KeyVerdict } from '../../src/domain/config-status.ts';
-import { slotkeeperScript, type SandboxCluster } from '../sandbox/cluster.ts';
+import { notRead } from '../../src/domain/slot-key.ts';
+import { type SandboxCluster, slotkeeperScript } from '../sandbox/cluster.ts';
 import {
   slotsOn,
   timeoutMs,
@@ -68,10 +69,31 @@ describe(`consul kv as the only interface, PostgreSQL ${major}`, { timeout: 2 * 
     await untilLogged([alpha()], /Configuration changes: .*config\/slots\/orders set to/);
     expect(await put(cluster(), orders, '{"database" 1}')).toMatchObject({
       state: 'rejected',
-      issues: [{ line: 1, column: 13 }],
+      issues: [{ line: 1, column: 13, message: expect.stringMatching(/^not JSON/) as string }],
     });
     await untilProblem(alpha(), 'slot_key_invalid', /config\/slots\/orders/);
     expect(await put(cluster(), orders, logical)).toMatchObject({ state: 'accepted' });
+  });
+
+  test.each(['slots/audit', 'config.json'])('the key %s is answered although nothing reads it', async (path) => {
+    const answer = async () => (await cluster().read()).configStatus?.value?.slotKeys.get(path);
+    await kv(cluster(), 'PUT', path, logical);
+    await expect.poll(answer, { timeout: timeoutMs }).toMatchObject({ state: 'rejected', issues: [notRead] });
+    await kv(cluster(), 'DELETE', path);
+    await expect.poll(answer, { timeout: timeoutMs }).toBeUndefined();
+  });
+
+  test("misplaced slots and PostgreSQL's own slot make a document partial, and a stray key is no problem", async () => {
+    const stateOf = async (document: string) => (await put(cluster(), 'config', document)).state;
+    expect(await stateOf(`{"postgresql":{"slots":{"audit":${logical}}}}`)).toBe('partial');
+    expect(await stateOf('{"slots":{"pg_conflict_detection":{"type":"physical"}}}')).toBe('partial');
+    await untilProblem(alpha(), 'config_invalid', /pg_conflict_detection/);
+    expect(await put(cluster(), 'config', '{"owner":"payments"}')).toMatchObject({
+      state: 'accepted',
+      issues: [{ severity: 'warning', path: 'owner' }],
+    });
+    await untilNoProblem(alpha(), 'config_invalid');
+    expect(await stateOf('{}')).toBe('accepted');
   });
 
   test('commands show the slot, and keep it out of the document', async () => {

@@ -26,6 +26,8 @@ export interface ServiceConfig extends Named {
   readonly maxLagBytes?: number;
   /** The check `slots` of the database's service has the status of this member's slots, instead of always passing. */
   readonly hasSlotsStatus?: boolean;
+  /** The same for the check of `<scope>-slots`, instead of the health of the cluster. */
+  readonly checksOwnSlots?: boolean;
   readonly tlsSkipVerify: boolean;
   readonly tlsServerName: string | null;
 }
@@ -54,6 +56,8 @@ export function serviceReporter(
   let registered: ServiceState | null = null;
   let hasFormerNames = false;
   const named = ({ id, name, formerName = name }: Named): Named => ({ id, name: hasFormerNames ? formerName : name });
+  const monitored = (check: CheckState): CheckState =>
+    service.checksOwnSlots === true ? { ...check, status: check.slotsStatus ?? check.status } : check;
   const ownCheck = (check: CheckState): CheckState => {
     if (monitoring === null) return check;
     const advice = `Alert on the service ${named(monitoring).name}.`;
@@ -73,7 +77,7 @@ export function serviceReporter(
     if (published.get(spec.id) === output) return;
     published.delete(spec.id);
     revision += 1;
-    const notes = `The health of the cluster is the status of the service ${named(monitoring ?? service).name}. Revision ${revision}.`;
+    const notes = `The health of the ${service.checksOwnSlots === true ? 'slots' : 'cluster'} is the status of the service ${named(monitoring ?? service).name}. Revision ${revision}.`;
     const checks = spec.checks.map((each) => (each.kind === 'ttl' ? { ...each, notes } : each));
     await consul.registerService({ ...spec, checks }, signal);
     published.set(spec.id, output);
@@ -110,13 +114,15 @@ export function serviceReporter(
     registered = state;
   };
   return {
-    async register(state, signal) {
+    async register(given, signal) {
+      const state = { ...given, slots: monitored(given.slots) };
       await registerOwn(state, signal);
       // Failing here would delay the next change of role by the back-off. `report` retries, and reports the error.
       if (monitoring !== null)
         await registerWith(monitoringSpec(monitoring, state.slots), state.slots, signal).catch(() => undefined);
     },
-    async report(check, signal) {
+    async report(given, signal) {
+      const check = monitored(given);
       if (registered === null) return 'unknown';
       if ((await reportTo(ownSpec({ ...registered, slots: check }), ownCheck(check), signal)) === 'unknown')
         return 'unknown';

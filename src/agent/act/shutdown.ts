@@ -50,7 +50,7 @@ export async function shutDown(
     successors = [],
   }: {
     readonly keys: ScopeKeys;
-    readonly service: Pick<ServiceConfig, 'id' | 'monitoring'>;
+    readonly service: Pick<ServiceConfig, 'id' | 'monitoring' | 'checksOwnSlots'>;
     readonly self: Pick<Self, 'registerService'>;
     readonly leaving: Leaving;
     /** The members of which one must receive the shutdown checkpoint. */
@@ -101,7 +101,8 @@ export async function shutDown(
     steps.push((signal) => withdrawRouting(consul, service, signal));
     // If Consul cannot tell who else runs, the check stays, and turns critical when its TTL ends.
     steps.push(async (signal) => {
-      const who = (await isLastAgent(view, keys, consul, signal)) ? 'last' : 'not_last';
+      const who =
+        service.checksOwnSlots !== true && (await isLastAgent(view, keys, consul, signal)) ? 'last' : 'not_last';
       await withdrawMonitoring(consul, service, who, signal);
     });
   }

@@ -28,7 +28,7 @@ function documentProblems(view: View): readonly Problem[] {
   const { keys } = view.consul;
   const key = keys?.config ?? null;
   if (key === null) return documentVerdict(view)?.state === 'deleted' ? [deleted(view)] : lostDeclarations(view);
-  if (key.problem === null) return [];
+  if (key.problem === null || (key.isHarmless === true && isCurrentIn(keys, view.config))) return [];
   const invalid = (severity: Problem['severity'], state: string): readonly Problem[] => {
     const what = `the cluster configuration ${state}: ${key.problem ?? ''}`;
     return [{ code: 'config_invalid', subject: String(key.modifyIndex), severity, what, fix: hints.config_invalid }];

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import type { Environment } from '../../config/environment.ts';
+import type { Terminal } from '../terminal/terminal.ts';
 
 /**
  * Where packages put the agent's file. `agent`, `plan` and `doctor` read it when no other is named; commands that only look for
@@ -12,22 +12,25 @@ export const configFileArgument = {
   alias: 'c',
   type: 'string',
   defaultDescription: `"${defaultConfigFile}"`,
-  describe: "The agent's configuration file; overrides PATRONICTL_CONFIG_FILE",
+  describe: "The agent's configuration file",
 } as const;
 
 /**
- * The agent's file: the argument, else PATRONICTL_CONFIG_FILE, else the default. That variable can also name a patronictl.yaml, which
- * describes no member and so does not hide this host's file.
+ * The agent's file: the argument, else this host's, else PATRONICTL_CONFIG_FILE. That variable is set for patronictl, often to another
+ * cluster's file, and these commands act on the local server. The file that a package installs has no settings, and does not count.
  */
 export async function agentFileOf(
   argument: string | undefined,
-  env: Environment,
+  { env, err }: Pick<Terminal, 'env' | 'err'>,
   defaultFile = defaultConfigFile,
 ): Promise<string> {
   if (argument !== undefined) return argument;
   const named = env['PATRONICTL_CONFIG_FILE'] ?? '';
-  if (named === '') return defaultFile;
+  if (named === '' || named === defaultFile) return defaultFile;
   if (!existsSync(defaultFile)) return named;
-  const { isForClientsOnly } = await import('../../config/cluster-access.ts');
-  return (await isForClientsOnly(named)) ? defaultFile : named;
+  const { contentsOf } = await import('../../config/cluster-access.ts');
+  if ((await contentsOf(named)) === 'for_clients') return defaultFile;
+  if ((await contentsOf(defaultFile)) === 'nothing') return named;
+  err(`warning: using ${defaultFile}; to use the file in PATRONICTL_CONFIG_FILE, name it with -c`);
+  return defaultFile;
 }

@@ -1,10 +1,11 @@
 import type { Turn } from '../../agent/plan/plan.ts';
 import { inProse } from '../../base/command.ts';
 import type { Concern } from '../../cluster/concern.ts';
-import { clusterConfigOf } from '../../cluster/config.ts';
+import { clusterConfigOf, configIn } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
 import { currentStatus, primariesIn, seesNoKeys } from '../../cluster/members.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
+import { mostInFirstFormat } from '../../cluster/status-format.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
@@ -60,6 +61,7 @@ export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null
   return [
     ...(ofPatroni === null ? ownLeader : patroniLeaderFindings(keys, ofPatroni)),
     ...configFindings(keys),
+    ...formatFindings(keys),
     ...(ofPatroni !== null && currentStatus(keys) === null ? [] : [about('gate', 'ok', describeGate(keys))]),
   ];
 }
@@ -68,7 +70,24 @@ export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null
 function configFindings(keys: ClusterKeys): readonly Finding[] {
   const { kind } = clusterConfigOf(keys);
   if (kind === 'absent') return [about('configuration', 'ok', 'not in Consul; the defaults apply')];
+  if (keys.config?.isHarmless === true)
+    return [
+      about(
+        'configuration',
+        'warning',
+        `it has keys without an effect: ${keys.config.problem ?? ''}`,
+        hints.config_invalid,
+      ),
+    ];
   return kind === 'known' ? [about('configuration', 'ok', `read, version ${keys.config?.modifyIndex ?? 0}`)] : [];
+}
+
+function formatFindings(keys: ClusterKeys): readonly Finding[] {
+  const extras = currentStatus(keys)?.extras;
+  if (extras == null || extras.logical.size <= mostInFirstFormat || extras.isCompact === true) return [];
+  if (configIn(keys)?.compactStatus === true) return [];
+  const found = `it lists ${extras.logical.size} logical slots in format version 1; the setting compact_status saves the agents CPU time, once every command and script that reads it is from 0.3.0 or later`;
+  return [about('status', 'ok', found)];
 }
 
 function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): readonly Finding[] {

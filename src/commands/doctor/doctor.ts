@@ -26,6 +26,7 @@ import { bootUnitFinding, bootUnits } from './boot-units.ts';
 import { clusterFindings, type Finding, localFindings, merged, restFinding } from './checkup.ts';
 import { consulFindings } from './consul-checkup.ts';
 import { dataFindings, startsAsStandby } from './data-checkup.ts';
+import { environmentFindings } from './environment-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
 import { restartFindings } from './restart-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
@@ -107,6 +108,7 @@ export async function diagnoseFrom(
     ...(groups === null ? [] : [groups]),
     ...(await restartFindings(config)),
     ...(await dataFindings(turn.view, config.postgresql.dataDir)),
+    ...(await environmentFindings(config)),
     ...(await barrierFindings(config.name, config.postgresql.dataDir)),
     ...units.map((unit) => bootUnitFinding(config.name, unit)),
     ...(await consulFindings(config, signal, skip)),

@@ -31,6 +31,8 @@ export interface ConsulConfig extends ConsulEndpoint {
   readonly serviceMaxLagBytes?: number;
   /** The check `slots` of that service has a status; absent = it always passes. */
   readonly serviceSlotsStatus?: true;
+  /** The check of `<scope>-slots` has the status of this member's slots; absent = the health of the cluster. */
+  readonly checksOwnSlots?: true;
   /** slotkeeper's own (`ha: manage`): whether the leader key is released at once when an agent or a server dies. */
   readonly fastFailover: boolean;
 }
@@ -125,6 +127,10 @@ const declaration = object(
       "give the check `slots` of that service the status of this member's slots; a slot that is not ready then affects routing",
       optional(bool, false),
     ),
+    monitoring_check: setting(
+      "what decides the status of the check of `<scope>-slots`: the health of the cluster, or only this member's slots",
+      optional(choice('cluster', 'slots'), 'cluster'),
+    ),
     fast_failover: setting(
       'release the leader key 2 s after the agent has died if its server accepts no writes, not at the lease end',
       optional(bool, true),
@@ -175,6 +181,7 @@ export const consulSection: Field<ConsulConfig> = transform(declaration, (read, 
     serviceCheckTlsServerName: read.service_check_tls_server_name,
     ...(read.service_max_lag === null ? {} : { serviceMaxLagBytes: read.service_max_lag }),
     ...(read.service_slots_status ? { serviceSlotsStatus: true as const } : {}),
+    ...(read.monitoring_check === 'slots' ? { checksOwnSlots: true as const } : {}),
     fastFailover: read.fast_failover,
   };
 });

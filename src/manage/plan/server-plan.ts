@@ -1,5 +1,6 @@
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
+import { defaultsOfMajor } from '../../domain/standby-minimums.ts';
 import { listedPlugins } from '../../slots/plan/output-plugins.ts';
 import { needsFeedback } from '../../slots/view/feedback.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
@@ -12,7 +13,6 @@ import { wantedUpstream } from './upstream.ts';
 /** Settings that must be equal on every member, or a standby does not start. They come only from the cluster's configuration. */
 const sharedDefaults: Readonly<Record<string, string>> = {
   max_connections: '100',
-  max_locks_per_transaction: '64',
   max_worker_processes: '8',
   max_prepared_transactions: '0',
   max_wal_senders: '10',
@@ -29,12 +29,12 @@ const least: Readonly<Record<string, number>> = { max_wal_senders: 3, max_replic
 const walKept: Readonly<Record<string, string>> = { wal_keep_size: '128MB' };
 
 export function isShared(name: string): boolean {
-  return Object.hasOwn(sharedDefaults, name);
+  return Object.hasOwn(sharedDefaults, name) || Object.hasOwn(defaultsOfMajor(0), name);
 }
 
 /** Whether a default replaces the server's own value of this setting, unless the cluster configuration has one. */
 export function hasDefault(name: string): boolean {
-  return Object.hasOwn({ ...sharedDefaults, ...walKept }, name) && !['wal_level', 'wal_log_hints'].includes(name);
+  return (isShared(name) || Object.hasOwn(walKept, name)) && !['wal_level', 'wal_log_hints'].includes(name);
 }
 
 /** Everything that PostgreSQL's configuration should contain now. */

@@ -13,6 +13,8 @@ const schema = z.object({
   logFile: z.string().nullable(),
   /** Its own systemd unit. Absent if an older agent has written this. */
   unit: z.string().nullable().default(null),
+  /** The names of the variables that were not saved, for `doctor`. */
+  withheld: z.array(z.string()).optional(),
 });
 
 /** What a server was started with. A unit file may set variables and limits that the server's archive commands need. */
@@ -72,23 +74,32 @@ export function isOfOneStart(name: string): boolean {
   return /^(PG_GRANDPARENT_PID|NOTIFY_SOCKET|WATCHDOG_PID|WATCHDOG_USEC|LISTEN_\w+|INVOCATION_ID|MAINPID)$/.test(name);
 }
 
-/** The settings of slotkeeper, Patroni and Consul, and the password of a container image. They are or contain secrets. */
-const ofAgents = /^(PATRONI_|SLOTKEEPER_|CONSUL_|POSTGRES_\w*PASSWORD$)/;
+/** The settings of slotkeeper and Patroni, Consul's credentials, and the password of a container image. They are or contain secrets. */
+const ofAgents = /^(PATRONI_|SLOTKEEPER_|CONSUL_\w*(TOKEN|AUTH)$|POSTGRES_\w*PASSWORD$)/;
 
 /**
- * libpq's variables that would fill in what the agent's connection strings leave out. `PGPASSWORD` even overrides their
- * password file. `PGHOST`, `PGPORT`, `PGUSER`, `PGDATABASE` and `PGPASSFILE` are harmless: the strings override them.
+ * libpq's variables that would send the server's own connections to another host, or make them fail, because the agent's connection
+ * strings do not always override them. `PGPASSWORD` even overrides their password file. Others, such as `PGHOST`, `PGSSLMODE` and
+ * `PGSERVICEFILE`, have no effect on replication, and a foreign server or a script may need them.
  */
-const ofLibpq =
-  /^PG(PASSWORD|HOSTADDR|SERVICE(FILE)?|OPTIONS|APPNAME|(SSL|GSS|REQUIRE|OAUTH)[A-Z]+|CHANNELBINDING|KRBSRVNAME|CONNECT_TIMEOUT|TARGETSESSIONATTRS|LOADBALANCEHOSTS|(MIN|MAX)PROTOCOLVERSION)$/;
+const misdirecting =
+  /^PG(PASSWORD|HOSTADDR|SERVICE|OPTIONS|SSL(?!MODE$)[A-Z]+|GSSENCMODE|REQUIRE[A-Z]+|CHANNELBINDING|TARGETSESSIONATTRS|LOADBALANCEHOSTS|(MIN|MAX)PROTOCOLVERSION)$/;
+
+/** The names of the variables that a managed server does not inherit; sorted. */
+export function withheldOf(environment: StartEnvironment['environment']): readonly string[] {
+  return Object.keys(environment)
+    .filter((name) => ofAgents.test(name) || misdirecting.test(name))
+    .sort();
+}
 
 /**
  * What a managed server inherits from one that somebody else started. The agent's configuration alone decides how it
  * connects to other members. Other secrets stay, such as the keys that `archive_command` needs.
  */
-export function inheritable(start: StartEnvironment): StartEnvironment {
-  const kept = Object.entries(start.environment).filter(([name]) => !ofAgents.test(name) && !ofLibpq.test(name));
-  return { ...start, environment: Object.fromEntries(kept) };
+export function inheritable({ environment, limits, oomScoreAdj, logFile, unit }: StartEnvironment): StartEnvironment {
+  const withheld = withheldOf(environment);
+  const kept = Object.entries(environment).filter(([name]) => !withheld.includes(name));
+  return { environment: Object.fromEntries(kept), limits, oomScoreAdj, logFile, unit };
 }
 
 export function variablesIn(environ: string): Readonly<Record<string, string>> {

@@ -4,14 +4,15 @@
 // every confirmation would cost a Raft write and a turn of every agent. Writing at an interval would delay a new slot, and the
 // one confirmation of a quiet consumer, by that interval.
 //
-// So `statusChange` ranks the difference. A slot that appears, changes or disappears is written at once. Positions use a budget
-// of ten writes that refills by one a second (`agent/view/memory.ts`), so a single confirmation reaches the standbys
-// immediately. A busy consumer exhausts it, and is then published every two seconds, because a higher rate would dominate the
-// agents' CPU time. The cost is up to two seconds of duplicates after a failover. Everything else is written at intervals.
+// So `statusChange` ranks the difference. What standbys or a successor wait for is written at once: a slot that appears, changes
+// or disappears, the term, the timeline and a higher ceiling. Positions use a budget of up to ten writes that refills by one a
+// second (`agent/view/memory.ts`), so a single confirmation reaches the standbys immediately. A busy consumer exhausts it, and
+// is then published every two seconds, or every second in synchronous mode, because a higher rate would dominate the agents' CPU
+// time. The cost is up to two seconds of duplicates after a failover.
 //
-// Each write is a transaction that checks the leader's lock, so a deposed leader cannot overwrite its successor. The value
-// carries the term, which is the leader key's `ModifyIndex`. A standby can thus tell the new leader's `status` from the one left
-// behind.
+// Each write is a transaction that checks the leader's lock, so a deposed leader cannot overwrite its successor. Only the final
+// positions, which are written after the release of the key, check the version of `status` instead. The value carries the term,
+// which is the leader key's `ModifyIndex`. A standby can thus tell the new leader's `status` from the one left behind.
 
 import { equal } from '../../base/equal.ts';
 import { onceForEach, onceForEachPair } from '../../base/once.ts';
@@ -103,7 +104,7 @@ export function wantedStatus(view: View): Status | null {
     timeline: look.timeline,
     membersIndex: view.memory.membersIndex.proven,
     logical,
-    ...(isCompactStatusWanted(view.consul.keys, logical.size) ? { isCompact: true } : {}),
+    ...(isCompactStatusWanted(view.consul.keys, view.config, logical) ? { isCompact: true } : {}),
     physical: remote === null ? physicalReports(look) : withRemoteLink(physicalReports(look), remote),
     lost: wantedLost(view, look),
     unprotected: new Map(unprotectedSlots(view, look).map((slot) => [slot.name, slot.confirmedFlushLsn ?? 0n])),

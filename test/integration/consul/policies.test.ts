@@ -4,10 +4,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { agentSettings, openPorts, type RealPorts } from '../../../src/agent/ports.ts';
 import { createSession } from '../../../src/agent/watch/session-creation.ts';
 import { consulFindings } from '../../../src/commands/doctor/consul-checkup.ts';
+import { releases } from '../../../src/commands/doctor/downgrade/recorded.ts';
+import { sessionFindings } from '../../../src/commands/doctor/downgrade/session.ts';
 import type { SkippedCheck } from '../../../src/commands/doctor/skipped.ts';
 import { statusCheck } from '../../../src/commands/status/status-check.ts';
 import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { agentPolicy, readerPolicy } from '../../../src/consul/policy.ts';
+import { textOf } from '../../../src/domain/hints/hint.ts';
 import { slotsCheckId } from '../../../src/domain/service.ts';
 import { clientOf } from '../../sandbox/consul-client.ts';
 import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
@@ -42,6 +45,25 @@ async function tokenWith(Rules: string): Promise<string> {
   const token = await server.request('PUT', '/v1/acl/token', JSON.stringify({ Policies: [{ Name }] }));
   return (JSON.parse(token) as { readonly SecretID: string }).SecretID;
 }
+
+test('the check of a downgrade tries the session that the older release would create', async () => {
+  const findingsWith = async (version: string, rules: string) => {
+    const { config, consul } = await memberOf('older', rules);
+    return sessionFindings(
+      releases.find((each) => each.version === version)!,
+      config,
+      consul,
+      never,
+    );
+  };
+  const printed = agentPolicy({ namespace: 'service', scope: 'older' });
+  expect(await findingsWith('0.3.0', printed)).toEqual([]);
+  const findings = await findingsWith('0.2.0', printed);
+  expect(findings).toMatchObject([{ state: 'error' }]);
+  const advised = /node ".*/.exec(textOf(findings[0]!.fix) ?? '')?.[0];
+  expect(await findingsWith('0.2.0', `${printed}\n${advised}`)).toEqual([]);
+  expect(await server.request('GET', '/v1/session/list')).not.toContain('slotkeeper doctor');
+});
 
 /** The Consul side of a member of that scope, whose token has these rules. */
 async function memberOf(scope: string, rules = agentPolicy({ namespace: 'service', scope })) {

@@ -102,6 +102,15 @@ test("on request, the check of <scope> has the status of the member's slots, but
   await untilRouted();
 });
 
+test("on request, the check of <scope>-slots has the status of the member's slots, but not the cluster's", async () => {
+  const services = serviceReporter(consul, { ...service, checksOwnSlots: true });
+  await services.register({ ...primary, slots: { ...lost, slotsStatus: 'passing' } }, never);
+  await untilCheckIs('demo-slots', 'passing');
+  await services.report({ ...lost, slotsStatus: 'critical' }, never);
+  await untilCheckIs('demo-slots', 'critical');
+  await untilRouted();
+});
+
 test('a new text reaches the catalog at once, and an unchanged one causes no write', async () => {
   const services = serviceReporter(consul, service);
   const untilText = async (output: string): Promise<readonly unknown[]> => {

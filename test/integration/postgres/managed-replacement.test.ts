@@ -117,6 +117,7 @@ describe.each(tested)('replacing the data of a member, PostgreSQL $version', (po
     await shell(
       member,
       `PGPASSWORD=canary PGHOSTADDR=127.0.0.2 PGTARGETSESSIONATTRS=standby CONSUL_HTTP_TOKEN=canary ARCHIVE_KEY=needed \\
+       PGSERVICEFILE=/nonexistent PGSSLMODE=verify-full \\
        ${postgres.binDir}/pg_ctl start -D ${member.dataDir} -l log`,
     );
     await member.server.configure(plan, never);
@@ -125,15 +126,15 @@ describe.each(tested)('replacing the data of a member, PostgreSQL $version', (po
 
     // As an earlier release has saved it.
     await shell(member, `sed -i 's/"ARCHIVE_KEY"/"PGPASSWORD":"canary","PGREQUIREAUTH":"gss",&/' ${saved}`);
+    const asSaved = await readFile(saved, 'utf8');
     await member.server.restart(plan, never);
     await streams();
     const [pid] = (await readFile(join(member.dataDir, 'postmaster.pid'), 'utf8')).split('\n');
     const variables = await readFile(`/proc/${pid}/environ`, 'utf8');
     await member.server.configure(plan, never);
-    for (const text of [variables, await readFile(saved, 'utf8')]) {
-      expect(text).toContain('ARCHIVE_KEY');
-      expect(text).not.toMatch(/canary|PGHOSTADDR|PGREQUIREAUTH/);
-    }
+    expect(variables.split('\0')).toEqual(expect.arrayContaining(['ARCHIVE_KEY=needed', 'PGSERVICEFILE=/nonexistent']));
+    expect(variables).not.toMatch(/canary|PGHOSTADDR|PGREQUIREAUTH/);
+    expect(await readFile(saved, 'utf8')).toBe(asSaved);
     await member.server.stop('immediate', never);
   });
 

@@ -52,11 +52,11 @@ describe('status with more than 100 slots, in the default mode', { timeout: 4 * 
     await untilReady(cluster(), names, ['beta'], 'alpha');
   }
 
-  test('has version 2 only while every member reads it, and no slot or copy is lost on the way', async () => {
+  test('has version 2 only on request and while every member reads it, and no slot or copy is lost on the way', async () => {
     const slots = Object.fromEntries(
       names.map((name) => [name, { type: 'logical', database: 'postgres', plugin: 'pgoutput' }]),
     );
-    await cluster().configure({ slots });
+    await cluster().configure({ slots, compact_status: true });
     for (const { agent } of cluster().members.values()) await agent.start(older);
     await untilLeads(cluster(), 'alpha');
     await untilReady(cluster(), names, ['beta'], 'alpha');
@@ -78,6 +78,10 @@ describe('status with more than 100 slots, in the default mode', { timeout: 4 * 
     await untilCopiesFollow();
 
     await replaceAgent('beta');
+    await expect.poll(format, waiting).toBe(2);
+    await cluster().configure({ slots });
+    await expect.poll(format, waiting).toBe(1);
+    await cluster().configure({ slots, compact_status: true });
     await expect.poll(format, waiting).toBe(2);
     // The leader goes back first, against the manual's order.
     await stopAgent('alpha');

@@ -93,6 +93,7 @@ async function abilitiesOf(code: Code, folder: string): Promise<readonly Ability
     read_underscore_in_header: takes('restapi.http_extra_headers', { X_Site: 'a' }),
     skip_reserved_options: takes('postgresql.basebackup', { 'wal-method': 'stream' }),
     ignore_misspelled_keys: isAccepted(code.decodeDynamicConfig('{"loop_wiat": 10}', 'manage')),
+    use_own_node_prefix: existsSync(join(folder, 'src/consul/session-node.ts')),
     commit_by_quorum: isAccepted(code.decodeDynamicConfig('{"synchronous_mode": "quorum"}', 'manage')),
     observe_removal_grace: isAccepted(code.decodeDynamicConfig('{"failover_slots": {"removal_grace": 600}}', 'manage')),
   };

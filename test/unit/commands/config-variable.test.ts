@@ -57,14 +57,26 @@ test.each(commands)('%s reads the file in PATRONICTL_CONFIG_FILE', async (comman
   expect(await slotkeeper([command, ...(required[command] ?? [])], file)).toContain(file);
 });
 
-test("the argument overrides the variable, and a patronictl.yaml does not hide this host's file", async () => {
+test("the argument overrides this host's file, which overrides the variable unless it has no settings", async () => {
   const ofHost = await fileWith('host.yml', 'name: node1');
+  const asInstalled = await fileWith('installed.yml', '# Run slotkeeper init.\n');
   const member = await fileWith('member.yml', '{scope: shop, name: node2}');
   const client = await fileWith('patronictl.yaml', '{scope: shop, consul: {host: localhost}}');
-  expect(await agentFileOf('given.yml', { PATRONICTL_CONFIG_FILE: member }, ofHost)).toBe('given.yml');
-  expect(await agentFileOf(undefined, { PATRONICTL_CONFIG_FILE: member }, ofHost)).toBe(member);
-  expect(await agentFileOf(undefined, { PATRONICTL_CONFIG_FILE: client }, ofHost)).toBe(ofHost);
-  expect(await agentFileOf(undefined, { PATRONICTL_CONFIG_FILE: '' }, ofHost)).toBe(ofHost);
+  const warnings: string[] = [];
+  const chosen = (argument: string | undefined, variable: string, defaultFile: string) =>
+    agentFileOf(
+      argument,
+      { env: { PATRONICTL_CONFIG_FILE: variable }, err: (line) => void warnings.push(line) },
+      defaultFile,
+    );
+  expect(await chosen('given.yml', member, ofHost)).toBe('given.yml');
+  expect(await chosen(undefined, client, ofHost)).toBe(ofHost);
+  expect(await chosen(undefined, '', ofHost)).toBe(ofHost);
+  expect(await chosen(undefined, member, asInstalled)).toBe(member);
+  expect(await chosen(undefined, member, join(folder, 'absent.yml'))).toBe(member);
+  expect(warnings).toEqual([]);
+  expect(await chosen(undefined, member, ofHost)).toBe(ofHost);
+  expect(warnings).toEqual([expect.stringContaining(`using ${ofHost}`)]);
 });
 
 test("init --force does not replace Patroni's file because the variable names it", async () => {

@@ -29,7 +29,7 @@ test('a setting that the release refuses is an error, and one that it ignores is
     slots: { orders: { database: 'shop', plugin: 'pgoutput', publications: ['all'] } },
   });
   expect(clusterSettingFindings(first!, 'manage', text).map(({ state, fix }) => [state, fix])).toEqual([
-    ['error', expect.stringContaining('synchronous_mode=…')],
+    ['error', '`slotkeeper edit-config`'],
     ['error', expect.stringContaining('failover_slots.removal_grace=null')],
     ['warning', null],
     ['warning', null],

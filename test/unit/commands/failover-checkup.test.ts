@@ -163,7 +163,8 @@ describe('a physical slot on the primary', () => {
     expect(fixesFor('barman', true)).toEqual([expect.stringContaining('--set slots.barman.type=physical`')]);
   });
 
-  test("is not reported if it is unused, a member's, declared or ignored", () => {
+  test("is not reported if it is unused, a member's, PostgreSQL's own, declared or ignored", () => {
+    expect(fixesFor('pg_conflict_detection', true)).toEqual([]);
     expect(fixesFor('barman', false)).toEqual([]);
     expect(fixesFor('beta', true)).toEqual([]);
     expect(fixesFor('barman', true, aConfig({ slots: new Map([['barman', { type: 'physical' }]]) }))).toEqual([]);

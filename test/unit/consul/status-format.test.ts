@@ -3,7 +3,7 @@ import { isCompactStatusWanted } from '../../../src/cluster/status-format.ts';
 import { encodeStatus } from '../../../src/consul/codec/status.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import { slotNames } from '../../support/many-slots.ts';
-import { aStatusWith } from '../../support/situations.ts';
+import { aConfig, aStatusWith } from '../../support/situations.ts';
 import { aKey, aLogicalReport, aMember, someKeys } from '../../support/turns.ts';
 import { decoded, entry } from './entries.ts';
 
@@ -60,11 +60,21 @@ describe('the leader writes version 2', () => {
       roster: aKey(new Map(roster.map((name) => [name, { connUrl: null, lastSeenWallMs: null }]))),
     });
 
-  test('for more than 100 slots', () => {
-    expect([100, 101].map((count) => isCompactStatusWanted(keysWith({ alpha: 2, beta: 3 }), count))).toEqual([
-      false,
-      true,
-    ]);
+  const readers = keysWith({ alpha: 2, beta: 3 });
+  const requested = aConfig({ compactStatus: true });
+  const reportsOf = (slots: readonly string[], report = aLogicalReport()) =>
+    new Map(slots.map((name) => [name, report]));
+
+  test('on request, for more than 100 slots', () => {
+    const wanted = (count: number) => isCompactStatusWanted(readers, requested, reportsOf(slotNames(count)));
+    expect([wanted(100), wanted(101)]).toEqual([false, true]);
+    expect(isCompactStatusWanted(readers, aConfig(), reportsOf(slotNames(1_000)))).toBe(false);
+  });
+
+  test('without a request if version 1 is too large', () => {
+    const long = slotNames(1_000).map((name) => name.padEnd(63, 'x'));
+    const report = aLogicalReport({ database: 'd'.repeat(63) });
+    expect(isCompactStatusWanted(readers, aConfig(), reportsOf(long, report))).toBe(true);
   });
 
   test.each([
@@ -73,6 +83,6 @@ describe('the leader writes version 2', () => {
     ['without a roster', { ...keysWith({ alpha: 2, beta: 2 }), roster: null }],
     ['for a single member', keysWith({ alpha: 2 })],
   ])('not %s', (_, keys) => {
-    expect(isCompactStatusWanted(keys, 1_000)).toBe(false);
+    expect(isCompactStatusWanted(keys, requested, logical)).toBe(false);
   });
 });

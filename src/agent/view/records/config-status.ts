@@ -3,6 +3,7 @@ import { documentOf, isCurrentIn, isEmptied, isOnDefaults } from '../../../clust
 import { hasSlotKey, judgeSlotKeys, olderMembersIn } from '../../../cluster/slot-keys.ts';
 import { type ClusterKeys, leaderName, removalsIn } from '../../../domain/cluster.ts';
 import type { ConfigIssue, ConfigStatus, KeyVerdict } from '../../../domain/config-status.ts';
+import { notRead } from '../../../domain/slot-key.ts';
 import { isLostKey } from '../../../manage/view/lost-slot-keys.ts';
 import { holdsLeader } from '../../../turn/select.ts';
 import { isOutdated } from '../../../turn/snapshot-restore.ts';
@@ -65,10 +66,19 @@ export function configStatusDue(view: View): ConfigStatus | null {
   if (isLeadersDuty && !holdsLeader(view) && !isCorrection && written !== null) return null;
   if (document.state === 'deleted' && view.configText === null && view.self.ha === 'manage' && !holdsLeader(view))
     return null;
-  const wanted = { document, slotKeys: fitting(slotKeyVerdicts(view)), olderMembers: olderMembersIn(keys) };
+  const slotKeys = fitting(new Map([...slotKeyVerdicts(view), ...nearMissVerdicts(keys)]));
+  const wanted = { document, slotKeys, olderMembers: olderMembersIn(keys) };
   if (written === null || isCorrection) return wanted;
   const compared = holdsLeader(view) ? (status: ConfigStatus): unknown => status : inputsOf;
   return equal(compared(written), compared(wanted)) ? null : wanted;
+}
+
+/** Only an answer, not a problem: such a key may belong to another program. */
+function nearMissVerdicts({ nearMisses }: ClusterKeys): readonly (readonly [string, KeyVerdict])[] {
+  return [...(nearMisses ?? [])].map(([path, modifyIndex]) => [
+    path,
+    { state: 'rejected', modifyIndex, issues: [notRead] },
+  ]);
 }
 
 function inputsOf({ document, slotKeys, olderMembers }: ConfigStatus): unknown {

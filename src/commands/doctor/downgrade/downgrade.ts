@@ -5,6 +5,7 @@ import { readSources } from '../../../config/source.ts';
 import { createConsulClient } from '../../../consul/client.ts';
 import { decodeKeys } from '../../../consul/codec.ts';
 import { scopeKeys } from '../../../consul/keys.ts';
+import type { ConsulPort } from '../../../consul/port.ts';
 import { agentConfig, type AgentFileOptions } from '../../agent.ts';
 import { type ExitCode, exitCodes } from '../../exit-code.ts';
 import { UsageError } from '../../failure.ts';
@@ -14,12 +15,13 @@ import type { Finding } from '../checkup.ts';
 import { findingLines, withCommand } from '../doctor.ts';
 import { releases } from './recorded.ts';
 import type { Release } from './release.ts';
+import { sessionFindings } from './session.ts';
 import { clusterSettingFindings, filePlaceFindings, fileSettingFindings } from './settings.ts';
 import { fileFindings, keyFindings, stateFindings } from './stored.ts';
 
 /**
  * `slotkeeper doctor --downgrade-to`: what an earlier release would refuse, ignore or misread, in Consul and on this host. It changes
- * nothing. Exits with 1 if anything must be changed first, or could not be checked.
+ * nothing, except that it tries a Consul session. Exits with 1 if anything must be changed first, or could not be checked.
  */
 export async function checkDowngrade(
   options: AgentFileOptions & { readonly json: boolean; readonly target: string },
@@ -42,8 +44,13 @@ export async function checkDowngrade(
       fix: "run this as the agent's user",
     },
   ];
+  const consul = createConsulClient({ ...config.consul, requestTimeoutMs: 10_000 });
+  const inConsul = async (): Promise<readonly Finding[]> => [
+    ...(await clusterFindings(release, config, consul, terminal.stop)),
+    ...(await sessionFindings(release, config, consul, terminal.stop)),
+  ];
   const findings = [
-    ...(await clusterFindings(release, config, terminal.stop)),
+    ...(await inConsul().finally(() => consul.close())),
     ...filePlaceFindings(release, member, configFile, env),
     ...fileSettingFindings(release, {
       member,
@@ -59,7 +66,7 @@ export async function checkDowngrade(
     for (const line of findingLines(findings, scope, member, terminal)) terminal.out(line);
     terminal.out(
       isReady
-        ? `${member} can be downgraded to ${target}. Run this check on every member.`
+        ? `${member} can be downgraded to ${target}. Run this check on every member, and then the doctor of ${target} itself.`
         : `Correct the errors before you downgrade to ${target}.`,
     );
   }
@@ -69,12 +76,12 @@ export async function checkDowngrade(
 async function clusterFindings(
   release: Release,
   config: AgentConfig,
+  consul: Pick<ConsulPort, 'readPrefix'>,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   const { namespace, scope, ha } = config;
   const names = scopeKeys(namespace, scope, ha === 'beside' ? 'beside_patroni' : 'own');
-  const consul = createConsulClient({ ...config.consul, requestTimeoutMs: 10_000 });
-  const read = await consul.readPrefix(names.prefix, { index: 0, waitMs: 0, signal }).finally(() => consul.close());
+  const read = await consul.readPrefix(names.prefix, { index: 0, waitMs: 0, signal });
   // Consul answers the same to a token that may not read them.
   if (read.entries.length === 0) {
     const found = `not checked: there are no keys below ${names.prefix}`;

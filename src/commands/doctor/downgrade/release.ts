@@ -45,6 +45,7 @@ export type Ability =
   | 'read_underscore_in_header'
   | 'skip_reserved_options'
   | 'ignore_misspelled_keys'
+  | 'use_own_node_prefix'
   | 'commit_by_quorum'
   | 'observe_removal_grace';
 

@@ -62,12 +62,10 @@ export function clusterSettingFindings(release: Release, mode: ReleaseMode, text
     const found = describe(release, objection);
     if (kind === 'ignored') return { ...about, state: 'warning', found, fix: null };
     // Removing a value that is merely too new, such as synchronous_mode: quorum, would turn the feature off.
-    const setting = path.join('.');
-    const command = isAboutKey(objection)
-      ? shell`slotkeeper edit-config --set ${setting}=null`
-      : shell`slotkeeper edit-config --set ${setting}=…`;
-    const isPlain = path.every((part) => /^[\w-]+$/.test(part));
-    const fix = isPlain ? typed(command) : '`slotkeeper edit-config`';
+    const isRemoved = isAboutKey(objection) && path.every((part) => /^[\w-]+$/.test(part));
+    const fix = isRemoved
+      ? typed(shell`slotkeeper edit-config --set ${path.join('.')}=null`)
+      : '`slotkeeper edit-config`';
     return { ...about, state: 'error', found, fix };
   });
 }

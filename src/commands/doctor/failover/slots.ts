@@ -3,6 +3,7 @@ import { currentStatus } from '../../../cluster/members.ts';
 import { memberSlotIn } from '../../../cluster/names.ts';
 import { hint } from '../../../domain/hints/hint.ts';
 import { step } from '../../../domain/hints/steps.ts';
+import { isInternalSlotName } from '../../../domain/slot.ts';
 import { membersUsing } from '../../../slots/view/slot-users.ts';
 import { configOf, freshLook, isIgnored } from '../../../turn/select.ts';
 import type { View } from '../../../turn/view.ts';
@@ -58,7 +59,7 @@ export function otherClientFindings(view: View): readonly Finding[] {
   const slots = [...(currentStatus(keys)?.extras?.physical ?? [])]
     .filter(([name, { active }]) => active && !known.has(name) && !isIgnored(config, { type: 'physical', name }))
     .map(([name]) => name)
-    .filter((name) => membersUsing(keys, name).length === 0);
+    .filter((name) => !isInternalSlotName(name) && membersUsing(keys, name).length === 0);
   if (slots.length === 0) return [];
   const found = `clients without an agent could not stream from the next primary, which would lack their physical slots: ${listed(slots)}`;
   return [

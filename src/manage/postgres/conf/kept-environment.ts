@@ -1,3 +1,4 @@
+import { equal } from '../../../base/equal.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import {
   encodeStartEnvironment,
@@ -5,6 +6,7 @@ import {
   parseStartEnvironment,
   type StartEnvironment,
   startEnvironmentOf,
+  withheldOf,
 } from '../../../postgres/control/start-environment.ts';
 import { textOf } from '../../../postgres/files/durable-file.ts';
 import { privateOwnership } from '../../../postgres/files/server-user.ts';
@@ -19,13 +21,17 @@ export const startedByAgent = { STARTED_BY: 'slotkeeper' } as const;
  */
 export async function saveStartEnvironment({ place, user }: ManagedContext, pid: number): Promise<void> {
   const found = await startEnvironmentOf(pid);
-  const isOfOthers = found !== null && found.environment['STARTED_BY'] !== startedByAgent.STARTED_BY;
-  // An earlier release may have saved a password, which this removes.
-  const kept = isOfOthers ? inheritable(found) : await savedStartEnvironment({ place });
-  if (kept === null) return;
-  const text = encodeStartEnvironment(kept);
-  if ((await textOf(place.environment)) !== text)
-    await replaceStored('startEnvironment', place.environment, text, privateOwnership(user)).catch(nullWhenNewer);
+  if (found === null || found.environment['STARTED_BY'] === startedByAgent.STARTED_BY) return;
+  // An earlier release may have saved more of the same start, and needs that after a downgrade.
+  if (equal(await savedStartEnvironment({ place }), inheritable(found))) return;
+  const text = encodeStartEnvironment({ ...inheritable(found), withheld: [...withheldOf(found.environment)] });
+  await replaceStored('startEnvironment', place.environment, text, privateOwnership(user)).catch(nullWhenNewer);
+}
+
+/** The variables of the saved environment that the agent's starts leave out; sorted. */
+export async function withheldVariables({ place }: Pick<ManagedContext, 'place'>): Promise<readonly string[]> {
+  const saved = parseStartEnvironment((await textOf(place.environment)) ?? '');
+  return saved === null ? [] : (saved.withheld ?? withheldOf(saved.environment));
 }
 
 /** Null = only the agent has started the server. */

@@ -2,6 +2,7 @@ import { link, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { equal } from '../../../base/equal.ts';
 import type { ServerPlan } from '../../../domain/managed.ts';
+import { defaultsOfMajor } from '../../../domain/standby-minimums.ts';
 import { storedFiles } from '../../../domain/stored-files.ts';
 import {
   isOfRecovery,
@@ -141,6 +142,7 @@ export function wantedSettings(
     {
       ...(plan.hba === null ? {} : { hba_file: join(place.configDir, hbaName) }),
       ...(plan.ident === null ? {} : { ident_file: join(place.configDir, identName) }),
+      ...defaultsOfMajor(major),
       ...plan.parameters,
       ...(plan.synchronousStandbyNames === null ? {} : { synchronous_standby_names: plan.synchronousStandbyNames }),
     },

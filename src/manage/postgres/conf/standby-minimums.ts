@@ -1,5 +1,5 @@
 import type { PendingRestart, ServerPlan, SettingChangeAhead } from '../../../domain/managed.ts';
-import { standbyMinimumLabels } from '../../../domain/standby-minimums.ts';
+import { defaultsOfMajor, standbyMinimumLabels } from '../../../domain/standby-minimums.ts';
 
 export interface StartablePlan {
   readonly plan: ServerPlan;
@@ -26,10 +26,10 @@ export function standbyMinimums(controlText: string): ReadonlyMap<string, number
 }
 
 /** The plan with which a standby starts. */
-export function startableAsStandby(plan: ServerPlan, controlText: string): StartablePlan {
+export function startableAsStandby(plan: ServerPlan, controlText: string, major: number): StartablePlan {
   const raised = new Map(
     [...standbyMinimums(controlText)].flatMap(([name, least]): readonly (readonly [string, SettingChangeAhead])[] => {
-      const planned = plan.parameters[name];
+      const planned = plan.parameters[name] ?? defaultsOfMajor(major)[name];
       return planned !== undefined && Number(planned) < least ? [[name, { from: String(least), to: planned }]] : [];
     }),
   );

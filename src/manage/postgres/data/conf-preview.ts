@@ -54,7 +54,7 @@ export async function previewConf(
   if (options === null) throw new Error(`cannot read the server's start options in ${directory.root}`);
   const major = await majorOf(work);
   const isStandby = await isStandbyOnDisk(directory, major);
-  const startable = isStandby ? startableAsStandby(planned, await controlText(work, signal)).plan : planned;
+  const startable = isStandby ? startableAsStandby(planned, await controlText(work, signal), major).plan : planned;
   const former = settingsIn((await textOf(join(configDir, 'postgresql.conf'))) ?? '');
   const usable = await usableParameters(work, startable.parameters, former, signal);
   const plan = { ...startable, parameters: usable.parameters };

@@ -64,7 +64,7 @@ export async function bootstrapServer(
     if (plan.hba === null && hba.length > 0) await appendHba(work, hba);
     // A restored backup first recovers like a standby, which needs some settings to be as high as on its former
     // primary. Afterwards it is started as planned.
-    const { plan: startable } = startableAsStandby(plan, await controlText(work, signal));
+    const { plan: startable } = startableAsStandby(plan, await controlText(work, signal), major);
     await writeServerConf(work, startable, major, signal);
     if (method.kind === 'command') await prepareRecovery(work, method, major);
     else await writePrimary(work, major);

@@ -57,7 +57,7 @@ export async function configureServer(
   // A standby can be restarted at any time, for a slot or by hand, so its settings must allow a start. The same holds
   // for a primary whose data is marked as a standby's: without its agent it starts as one.
   const { plan, raised } =
-    isStandby || isHeld ? startableAsStandby(planned, await controlText(work, signal)) : unraised(planned);
+    isStandby || isHeld ? startableAsStandby(planned, await controlText(work, signal), major) : unraised(planned);
   if (!isStandby && !isHeld) await unmarkPrimary(directory);
   const { changed, objection } = await writeServerConf(work, plan, major, signal);
   const refreshed = isStandby ? await refreshUpstream(work, plan, major) : await refreshPasswords(work);
@@ -79,7 +79,8 @@ export async function checkServer(
   planned: ServerPlan,
   signal: AbortSignal,
 ): Promise<PendingRestart> {
-  return review(work, startableAsStandby(planned, await controlText(work, signal)).raised, null, signal);
+  const { raised } = startableAsStandby(planned, await controlText(work, signal), await majorOf(work));
+  return review(work, raised, null, signal);
 }
 
 /** Resolves to the settings that need a restart. Throws SettingsError if there is anything to correct. */

@@ -62,7 +62,7 @@ export async function startServer(
   const major = await majorOf(work);
   const { plan, raised } =
     as === 'standby'
-      ? startableAsStandby(planned, await controlText(work, signal))
+      ? startableAsStandby(planned, await controlText(work, signal), major)
       : { plan: planned, raised: new Map() };
   await allowStart(directory, 'upgrade');
   await writeServerConf(work, plan, major, signal);

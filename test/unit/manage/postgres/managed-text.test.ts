@@ -127,7 +127,7 @@ describe('a standby’s plan', () => {
       max_worker_processes: '8',
       work_mem: '1',
     });
-    const { plan: startable, raised } = startableAsStandby(plan, text);
+    const { plan: startable, raised } = startableAsStandby(plan, text, 18);
     expect(raised).toEqual(
       new Map([
         ['max_connections', { from: '130', to: '99' }],
@@ -139,10 +139,17 @@ describe('a standby’s plan', () => {
     });
   });
 
+  test("has the default of its server's version for max_locks_per_transaction", () => {
+    const raisedOn = (major: number) =>
+      startableAsStandby(planOf({}), 'max_locks_per_xact setting:  128\n', major).raised;
+    expect(raisedOn(18)).toEqual(new Map([['max_locks_per_transaction', { from: '128', to: '64' }]]));
+    expect(raisedOn(19).size).toBe(0);
+  });
+
   test('is left as it is where it has enough, or pg_controldata does not say', () => {
     const enough = planOf({ max_connections: '131', max_locks_per_transaction: '64' });
-    expect(startableAsStandby(enough, text)).toEqual({ plan: enough, raised: new Map() });
-    expect(startableAsStandby(planOf({ max_wal_senders: '3' }), '').raised.size).toBe(0);
+    expect(startableAsStandby(enough, text, 18)).toEqual({ plan: enough, raised: new Map() });
+    expect(startableAsStandby(planOf({ max_wal_senders: '3' }), '', 18).raised.size).toBe(0);
   });
 });
 
