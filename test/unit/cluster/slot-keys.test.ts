@@ -163,7 +163,7 @@ describe('a slot key', () => {
 
   test.each([
     [null, { message: 'the value is not JSON: it is empty' }],
-    ['{\n "database" "shop"}', { line: 2, column: 13, message: "expected ':'" }],
+    ['{\n "database" "shop"}', { line: 2, column: 13, message: "not JSON: expected ':'" }],
     ['{"database":"shop"}', { path: 'plugin' }],
     ['{"databse":"shop","plugin":"pgoutput"}', { path: 'database' }],
     ['{}', { message: expect.stringContaining('declares no slot') as string }],
