@@ -209,6 +209,7 @@ describe('ha: manage, synchronous_mode_strict', { timeout: 2 * timeoutMs }, () =
     await expect.poll(() => server.query(waiting), { timeout: timeoutMs }).toHaveLength(1);
     await cluster().startAgents('beta');
     await commit;
-    expect((await cluster().read()).sync?.value?.data?.get('beta')?.id).toEqual(expect.any(String));
+    const listedId = async () => (await cluster().read()).sync?.value?.data?.get('beta')?.id;
+    await expect.poll(listedId, { timeout: timeoutMs }).toEqual(expect.any(String));
   });
 });

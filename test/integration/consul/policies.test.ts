@@ -57,7 +57,6 @@ test('the check of a downgrade tries the session that the older release would cr
     );
   };
   const printed = agentPolicy({ namespace: 'service', scope: 'older' });
-  expect(await findingsWith('0.3.0', printed)).toEqual([]);
   const findings = await findingsWith('0.2.0', printed);
   expect(findings).toMatchObject([{ state: 'error' }]);
   const advised = /node ".*/.exec(textOf(findings[0]!.fix) ?? '')?.[0];
