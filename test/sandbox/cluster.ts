@@ -39,6 +39,8 @@ export interface ClusterOptions {
   /** `manage`: the cluster configuration from the start. */
   readonly dynamicConfig?: Readonly<Record<string, unknown>>;
   readonly consulConfig?: ConsulConfig;
+  /** See `current` in ConsulServerOptions. */
+  readonly currentConsul?: true;
   /** Consul denies everything by default. The agents' files get no token. */
   readonly acl?: true;
   /** A Consul client agent beside each member, as on hosts of their own; without it all of them ask the server. */
@@ -104,6 +106,7 @@ export async function startCluster(sandbox: Sandbox, options: ClusterOptions): P
   const consul = await startConsul(sandbox, {
     consul: binary,
     config: options.consulConfig ?? {},
+    ...(options.currentConsul === undefined ? {} : { current: options.currentConsul }),
     ...(options.acl === undefined ? {} : { acl: options.acl }),
   });
   const keys = scopeKeys('service', scope);

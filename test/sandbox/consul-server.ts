@@ -3,6 +3,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ConsulBinary } from './binaries.ts';
+import { imitateCurrentConsul } from './consul-imitation.ts';
 import { freePort } from './ports.ts';
 import type { Sandbox, SandboxProcess } from './processes.ts';
 import { tailOf } from './processes.ts';
@@ -17,6 +18,8 @@ export interface ConsulServerOptions {
   readonly acl?: true | string;
   /** HTTPS beside HTTP, with certificates made by Consul's own `tls` command. */
   readonly tls?: boolean;
+  /** A Consul older than 1.15 is put behind the imitation of current releases, and so are its clients. HTTPS bypasses it. */
+  readonly current?: true;
   /** As in `500ms`; Consul's own lower bound is 10s. */
   readonly sessionTtlMin?: string;
   /** Consul's configuration, as in a JSON file; goes over ours, objects merged. */
@@ -69,11 +72,13 @@ export async function startConsul(sandbox: Sandbox, options: ConsulServerOptions
     },
     options.config ?? {},
   );
+  const isImitated = options.current === true && !isAtLeast(options.consul, 1, 15);
   const agent = new ConsulAgent({
     sandbox,
     home,
     name,
     ports,
+    imitationPort: isImitated ? await startImitation(sandbox, ports, token) : undefined,
     token,
     caFile: tls?.caFile,
     binary: options.consul,
@@ -105,6 +110,7 @@ export async function startConsulClient(sandbox: Sandbox, options: ConsulClientO
     home,
     name,
     ports,
+    imitationPort: server.isImitated ? await startImitation(sandbox, ports, token) : undefined,
     token,
     caFile: undefined,
     binary: options.consul,
@@ -116,11 +122,18 @@ export async function startConsulClient(sandbox: Sandbox, options: ConsulClientO
   return agent;
 }
 
+async function startImitation(sandbox: Sandbox, ports: Ports, token: string | undefined): Promise<number> {
+  const imitation = await imitateCurrentConsul(ports.http, token);
+  sandbox.atClose(() => imitation.close());
+  return imitation.port;
+}
+
 interface AgentParts {
   readonly sandbox: Sandbox;
   readonly home: string;
   readonly name: string;
   readonly ports: Ports;
+  readonly imitationPort: number | undefined;
   readonly token: string | undefined;
   readonly caFile: string | undefined;
   readonly binary: ConsulBinary;
@@ -131,6 +144,8 @@ export class ConsulAgent {
   readonly name: string;
   /** Of the HTTP API, without TLS. */
   readonly address: Address;
+  /** Whether `address` is that of the imitation of current releases. */
+  readonly isImitated: boolean;
   readonly httpsAddress: Address | undefined;
   readonly caFile: string | undefined;
   /** The management token, where ACLs are on. */
@@ -146,7 +161,8 @@ export class ConsulAgent {
     this.#parts = parts;
     this.name = parts.name;
     this.ports = parts.ports;
-    this.address = { host: '127.0.0.1', port: parts.ports.http };
+    this.address = { host: '127.0.0.1', port: parts.imitationPort ?? parts.ports.http };
+    this.isImitated = parts.imitationPort !== undefined;
     this.httpsAddress = parts.ports.https > 0 ? { host: '127.0.0.1', port: parts.ports.https } : undefined;
     this.caFile = parts.caFile;
     this.token = parts.token;

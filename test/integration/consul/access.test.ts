@@ -24,7 +24,7 @@ let folder: string;
 beforeAll(async () => {
   sandbox = await Sandbox.open();
   folder = await sandbox.makeFolder('tokens');
-  server = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', acl: true, tls: true });
+  server = await startConsul(sandbox, { consul: await findConsul(), current: true, mode: 'dev', acl: true, tls: true });
   const policy = { Name: 'slotkeeper-demo', Rules: await readFile(policyFile, 'utf8') };
   await server.request('PUT', '/v1/acl/policy', JSON.stringify(policy));
 }, 120_000);

@@ -18,7 +18,7 @@ let keys = freshScope();
 
 beforeAll(async () => {
   sandbox = await Sandbox.open();
-  server = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev' });
+  server = await startConsul(sandbox, { consul: await findConsul(), current: true, mode: 'dev' });
   client = clientOf(server.address);
 }, 120_000);
 

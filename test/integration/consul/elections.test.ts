@@ -37,8 +37,8 @@ test.each([
   const sandbox = await Sandbox.open();
   onTestFinished(() => sandbox.close());
   const config = { performance: { raft_multiplier: multiplier } };
-  const server = await startConsul(sandbox, { consul: await findConsul(), mode: 'server', config });
-  const consul = { ...at(server.ports.http), checks: [], registerService: false };
+  const server = await startConsul(sandbox, { consul: await findConsul(), current: true, mode: 'server', config });
+  const consul = { ...at(server.address.port), checks: [], registerService: false };
   const findings = await consulFindings({ name: 'node1', namespace: 'service', scope: 'demo', consul }, never);
   expect(findings.filter(({ subject }) => subject === 'raft_multiplier')).toMatchObject(expected);
 });

@@ -31,7 +31,7 @@ beforeAll(async () => {
   sandbox = await Sandbox.open();
   dnsPort = await freePort();
   const config = { ports: { dns: dnsPort } };
-  server = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', acl: true, config });
+  server = await startConsul(sandbox, { consul: await findConsul(), current: true, mode: 'dev', acl: true, config });
 }, 120_000);
 
 afterAll(async () => {

@@ -12,6 +12,7 @@ let server: ConsulAgent;
 let client: ConsulClient;
 beforeAll(async () => {
   sandbox = await Sandbox.open();
+  // Not behind the imitation of current releases, which would slow the requests that must hit a gap of milliseconds.
   server = await startConsul(sandbox, {
     consul: await findConsul(),
     config: { limits: { http_max_conns_per_client: 1_000 } },
@@ -42,7 +43,7 @@ async function answersUntil<T>(isOver: () => boolean, ask: () => Promise<T>): Pr
 // Without a consistent read, 2 to 12 of some hundred answers were wrong after each restart.
 test('a server that has just started and not yet read its data is not believed', async () => {
   const keys = freshScope();
-  const session = await client.createSession(sessionSpec(), never);
+  const session = await client.createSession(sessionSpec({ ttlSeconds: 600 }), never);
   await client.transact([{ verb: 'lock', key: keys.leader, value: 'a', session }], never);
   const write = (): Promise<unknown> =>
     client.transact([{ verb: 'set', key: keys.status, value: 'x'.repeat(2_000) }], soon());

@@ -59,7 +59,7 @@ async function untilCheckIs(name: string, status: string): Promise<void> {
 
 beforeAll(async () => {
   sandbox = await Sandbox.open();
-  server = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', acl: true });
+  server = await startConsul(sandbox, { consul: await findConsul(), current: true, mode: 'dev', acl: true });
   consul = clientOf(server.address, { token: (await tokenWith('shipped', policy)).token });
   await new Promise<void>((resolve) => rest.listen(0, '127.0.0.1', resolve));
   service = {

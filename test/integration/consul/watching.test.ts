@@ -25,7 +25,7 @@ let running: Subscription[] = [];
 beforeAll(async () => {
   sandbox = await Sandbox.open();
   const consul = await findConsul();
-  server = await startConsul(sandbox, { consul, sessionTtlMin: '1s' });
+  server = await startConsul(sandbox, { consul, current: true, sessionTtlMin: '1s' });
   beside = await startConsulClient(sandbox, { consul, server });
   client = clientOf(beside.address);
 }, 120_000);

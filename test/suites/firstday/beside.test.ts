@@ -22,6 +22,7 @@ describe.each(isCiSelection ? [15] : [15, 18])('the first day beside Patroni on 
     members: oneStandby,
     major,
     acl: true,
+    currentConsul: true,
     // The sandbox then leaves the servers to a manager.
     ha: 'manage',
     agentUser: 'server',

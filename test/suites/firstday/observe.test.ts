@@ -15,7 +15,14 @@ import { refereeOf } from '../../support/verdict/referee.ts';
 const waiting = { timeout: 120_000, interval: 1_000 };
 
 describe.each(oneInCi('last', [15, 18]))('the first day with ha: observe on PostgreSQL %i', (major) => {
-  const cluster = useCluster({ scope: 'shop', members: oneStandby, major, acl: true, consulClients: true });
+  const cluster = useCluster({
+    scope: 'shop',
+    members: oneStandby,
+    major,
+    acl: true,
+    consulClients: true,
+    currentConsul: true,
+  });
   const agents = new Map<string, SandboxProcess>();
   let operator: Operator;
   let tokens: Tokens;
@@ -52,6 +59,7 @@ describe.each(oneInCi('last', [15, 18]))('the first day with ha: observe on Post
     await expect.poll(() => alpha.server.query(`select pg_drop_replication_slot('beta')`), waiting).toHaveLength(1);
     operator = await Operator.of(cluster());
     tokens = await operator.createTokens(alpha);
+    await cluster().consul.request('PUT', '/v1/kv/service/billing/config', '{}');
     traffic = await startTraffic(alpha.server, () =>
       isInstalled ? operator.primaryUrl(tokens.reader) : Promise.resolve(alpha.server.connUrl()),
     );

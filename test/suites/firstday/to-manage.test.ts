@@ -10,7 +10,13 @@ import { commandsIn } from '../../support/typed-fix.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
 
 const waiting = { timeout: 120_000, interval: 1_000 };
-const cluster = useCluster({ scope: 'shop', members: oneStandby, major: 18, settings: { fsync: true } });
+const cluster = useCluster({
+  scope: 'shop',
+  members: oneStandby,
+  major: 18,
+  currentConsul: true,
+  settings: { fsync: true },
+});
 
 test('the manual leads from observe to manage without a restart, and a rolling restart keeps the slot', async ({
   onTestFinished,
