@@ -152,7 +152,7 @@ export function createConsulClient(
 
     async transact(operations, signal): Promise<TxnResult> {
       try {
-        const body = operations.map(wire.txnOperation);
+        const body = operations.map((operation) => wire.txnOperation(operation, latest()));
         const written = operations.find(({ verb }) => !verb.startsWith('check-'));
         // A transaction without a write bypasses Raft, so a deposed Consul leader could answer it from outdated state.
         const mode = written === undefined ? { consistent: true } : {};

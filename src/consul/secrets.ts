@@ -5,7 +5,7 @@ import { literal, rotating, type Source } from '../credentials/rotating.ts';
 import { fileOf, tlsSource, type TlsMaterial } from '../credentials/tls.ts';
 import { ConsulError } from './port.ts';
 import { isDenied, requestOnce, type ConsulEndpoint, type ConsulRequest, type ConsulSecrets } from './request.ts';
-import { txnOperation } from './wire.ts';
+import { type Tenant, txnOperation } from './wire.ts';
 
 /** A permission that a client relies on. */
 export type Permission = 'read keys' | 'write keys' | 'renew the session';
@@ -20,13 +20,13 @@ export interface SecretKeeper extends Credential {
 }
 
 /** Requests that test a permission and change no key. */
-const probes: Readonly<Record<Permission, (subject: string) => ConsulRequest>> = {
+const probes: Readonly<Record<Permission, (subject: string, tenant: Tenant) => ConsulRequest>> = {
   // A single key, because a recursive read without the permission just finds no keys.
   'read keys': (key) => ({ method: 'GET', path: `/kv/${encodeURIComponent(key)}` }),
-  'write keys': (key) => ({
+  'write keys': (key, tenant) => ({
     method: 'PUT',
     path: '/txn',
-    body: [txnOperation({ verb: 'cas', key, value: '', index: Number.MAX_SAFE_INTEGER })],
+    body: [txnOperation({ verb: 'cas', key, value: '', index: Number.MAX_SAFE_INTEGER }, tenant)],
   }),
   'renew the session': (id) => ({ method: 'PUT', path: `/session/renew/${encodeURIComponent(id)}` }),
 };
@@ -54,7 +54,7 @@ export function keepSecrets(endpoint: () => ConsulEndpoint, onTlsReplaced: () =>
     const name = tokenFile === null ? 'the new consul.token' : `the new token in ${tokenFile}`;
     for (const [permission, subject] of required) {
       const secrets = { ...peek(), token: candidate };
-      const reply = await requestOnce(endpoint(), secrets, probes[permission](subject)).catch(() => null);
+      const reply = await requestOnce(endpoint(), secrets, probes[permission](subject, endpoint())).catch(() => null);
       if (reply !== null && isDenied(reply))
         throw new CredentialError(`Consul does not allow ${name} to ${permission}`);
       if (reply === null || ![200, 404, 409].includes(reply.status))

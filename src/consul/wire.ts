@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { grouped } from '../base/grouped.ts';
+import type { ConsulEndpoint } from '../domain/consul-endpoint.ts';
 import {
   ConsulError,
   type CheckSpec,
@@ -127,11 +128,22 @@ function kvEntry(item: KvItem): KvEntry {
   };
 }
 
-/** An operation as `/v1/txn` takes it: values in base64. The package's types want a form that Consul does not take. */
-export function txnOperation(operation: TxnOperation): { readonly verb: string; readonly key: string } {
+/** Where the keys are in Consul Enterprise. */
+export type Tenant = Pick<ConsulEndpoint, 'enterpriseNamespace' | 'partition'>;
+
+/**
+ * An operation as `/v1/txn` takes it: values in base64. Unlike the other endpoints, it ignores the namespace and the partition in
+ * the URL. The package's types want a form that Consul does not take.
+ */
+export function txnOperation(
+  operation: TxnOperation,
+  { enterpriseNamespace, partition }: Tenant,
+): { readonly verb: string; readonly key: string } {
   const kv = {
     Verb: operation.verb,
     Key: operation.key,
+    ...(enterpriseNamespace === undefined ? {} : { Namespace: enterpriseNamespace }),
+    ...(partition === undefined ? {} : { Partition: partition }),
     ...('value' in operation ? { Value: Buffer.from(operation.value, 'utf8').toString('base64') } : {}),
     ...('session' in operation ? { Session: operation.session } : {}),
     ...('index' in operation ? { Index: operation.index } : {}),

@@ -37,11 +37,12 @@ async function releaseWith(
   secrets: ConsulSecrets,
   { key, session, index, also = [] }: HeldKey,
 ): Promise<'released' | 'not_ours'> {
-  const body = [
-    txnOperation({ verb: 'check-session', key, session }),
-    txnOperation(index === null ? { verb: 'delete', key } : { verb: 'delete-cas', key, index }),
-    ...also.map(txnOperation),
+  const operations: readonly TxnOperation[] = [
+    { verb: 'check-session', key, session },
+    index === null ? { verb: 'delete', key } : { verb: 'delete-cas', key, index },
+    ...also,
   ];
+  const body = operations.map((operation) => txnOperation(operation, consul));
   const reply = await requestOnce(consul, secrets, { method: 'PUT', path: '/txn', body });
   const { status, text } = reply;
   if (status === 200) return 'released';

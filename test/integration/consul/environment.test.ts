@@ -3,15 +3,17 @@ import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { json } from 'node:stream/consumers';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { loadClusterAccess } from '../../../src/config/cluster-access.ts';
 import type { Environment } from '../../../src/config/environment.ts';
 import { createConsulClient } from '../../../src/consul/client.ts';
 import { releaseKey } from '../../../src/manage/lifeline/release.ts';
+import { clientConfig } from '../../sandbox/consul-client.ts';
 import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
-import { never } from './fixtures.ts';
+import { never, serve } from './fixtures.ts';
 
 let sandbox: Sandbox;
 let server: ConsulAgent;
@@ -21,7 +23,14 @@ const secure = (): string => `127.0.0.1:${server.ports.https}`;
 beforeAll(async () => {
   sandbox = await Sandbox.open();
   const config = { addresses: { http: `127.0.0.1 unix://${at('socket')}` } };
-  server = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', acl: true, tls: true, config });
+  server = await startConsul(sandbox, {
+    consul: await findConsul(),
+    current: true,
+    mode: 'dev',
+    acl: true,
+    tls: true,
+    config,
+  });
   await mkdir(at('cas/other'), { recursive: true });
   await copyFile(server.caFile!, at('cas/ca.pem'));
   await writeFile(at('token'), server.token!);
@@ -69,6 +78,35 @@ test.each<[Environment, RegExp]>([
   [{ CONSUL_HTTP_SSL: 'maybe' }, /CONSUL_HTTP_SSL.*allowed/],
 ])('%j is an error', async (env, why) => {
   await expect(reach(env)).rejects.toThrow(why);
+});
+
+test('namespace and partition are in each operation of every transaction', async () => {
+  const transactions: (readonly { readonly KV: object }[])[] = [];
+  const recorder = await serve((request, response) => {
+    void json(request).then((body) => {
+      transactions.push(body as never);
+      response.writeHead(200, { 'content-type': 'application/json' }).end('{"Results":[]}');
+    });
+  });
+  onTestFinished(() => void recorder.close());
+  const address = { host: '127.0.0.1', port: (recorder.address() as AddressInfo).port };
+  let config = clientConfig(address, { enterpriseNamespace: 'team', partition: 'eu', token: 'first' });
+  const client = createConsulClient(config, () => config);
+  onTestFinished(() => client.close());
+  const write = { verb: 'set', key: 'status', value: '{}' } as const;
+
+  await client.transact([{ verb: 'check-not-exists', key: 'leader' }, write], never);
+  config = { ...config, token: 'second' };
+  await client.credential.refresh();
+  await releaseKey(config, { key: 'leader', session: 's', index: 1, also: [write] });
+
+  const operations = (...verbs: readonly string[]): readonly object[] =>
+    verbs.map((Verb) => ({ KV: { Verb, Namespace: 'team', Partition: 'eu' } }));
+  expect(transactions).toMatchObject([
+    operations('check-not-exists', 'set'),
+    operations('cas'),
+    operations('check-session', 'delete-cas', 'set'),
+  ]);
 });
 
 test('basic authentication, namespace and partition are sent with every request', async () => {
