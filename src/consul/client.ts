@@ -7,9 +7,16 @@ import { combined, type Credential } from '../credentials/credential.ts';
 import { keepAddress } from '../names/lookup.ts';
 import { isAccessDenied, toConsulError, toTtlRefusal } from './failure.ts';
 import { localServicesIn, type LocalService } from './local-services.ts';
-import { ConsulError, type ConsulPort, type TxnResult } from './port.ts';
+import {
+  ConsulError,
+  PartialReadError,
+  type ConsulPort,
+  type PrefixRead,
+  type ReadOptions,
+  type TxnResult,
+} from './port.ts';
 import { keepRegistrations, type Registry } from './registrations.ts';
-import { withAccess, type ConsulEndpoint, type ConsulSecrets } from './request.ts';
+import { isFiltered, withAccess, type ConsulEndpoint, type ConsulSecrets } from './request.ts';
 import { keepSecrets, type SecretKeeper } from './secrets.ts';
 import * as wire from './wire.ts';
 
@@ -27,6 +34,8 @@ export interface ConsulClientConfig extends ConsulEndpoint {
 }
 
 export interface ConsulClient extends ConsulPort {
+  /** The keys below a prefix that several scopes share, as far as the token may read them. Throws ConsulError. */
+  visibleKeys(prefix: string, signal: AbortSignal): Promise<PrefixRead>;
   /** The configuration of the Consul agent. Throws ConsulError: a token without agent:read may not read it. */
   agentSetup(signal: AbortSignal): Promise<wire.AgentSetup>;
   /** The services that are registered with the Consul agent, as far as the token may read them. */
@@ -103,6 +112,20 @@ export function createConsulClient(
     }
   };
 
+  const listKeys = async (prefix: string, { index, waitMs, signal }: ReadOptions): Promise<wire.Answer> => {
+    // Consul adds up to a sixteenth to the wait.
+    const answerWithinMs = waitMs + waitMs / 16 + timeoutMs;
+    const blocking = index === 0 ? {} : { index: String(index), wait: `${Math.ceil(waitMs)}ms` };
+    // A server that has just started returns old keys, or none, for some milliseconds. Blocking reads are not affected.
+    const isFirst = index === 0 && config.consistency === 'default';
+    const consistency = isFirst ? 'consistent' : config.consistency;
+    const mode = consistency === 'default' ? {} : { [consistency]: true };
+    const answer: unknown = await send('read the keys', answerWithinMs, signal, (common) =>
+      client.kv.get(Object.assign({ key: prefix, recurse: true }, common, blocking, mode)),
+    );
+    return answer as wire.Answer;
+  };
+
   const registry: Registry = {
     async registerService(service, signal) {
       // Otherwise, checks of an earlier registration that are missing in this one would stay forever.
@@ -134,20 +157,19 @@ export function createConsulClient(
   const registrations = keepRegistrations(registry, () => secrets.peek().token);
 
   return {
-    async readPrefix(prefix, { index, waitMs, signal }) {
-      const what = 'read the keys';
-      // Consul adds up to a sixteenth to the wait.
-      const answerWithinMs = waitMs + waitMs / 16 + timeoutMs;
-      const blocking = index === 0 ? {} : { index: String(index), wait: `${Math.ceil(waitMs)}ms` };
-      // A server that has just started returns old keys, or none, for some milliseconds. Blocking reads are not affected.
-      const isFirst = index === 0 && config.consistency === 'default';
-      const consistency = isFirst ? 'consistent' : config.consistency;
-      const mode = consistency === 'default' ? {} : { [consistency]: true };
-      const answer: unknown = await send(what, answerWithinMs, signal, (common) =>
-        client.kv.get(Object.assign({ key: prefix, recurse: true }, common, blocking, mode)),
-      );
-      secrets.require('read keys', `${prefix}leader`);
-      return wire.prefixRead(answer as wire.Answer);
+    async readPrefix(prefix, options) {
+      const answer = await listKeys(prefix, options);
+      const read = wire.prefixRead(answer);
+      if (isFiltered(answer[0])) throw new PartialReadError(prefix);
+      if (prefix.endsWith('/')) {
+        secrets.require('read keys', `${prefix}leader`);
+        secrets.require('read all keys of the cluster', prefix);
+      }
+      return read;
+    },
+
+    async visibleKeys(prefix, signal) {
+      return wire.prefixRead(await listKeys(prefix, { index: 0, waitMs: 0, signal }));
     },
 
     async transact(operations, signal): Promise<TxnResult> {

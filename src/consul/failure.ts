@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { describeError } from '../base/errors.ts';
-import { ConsulError, TtlRefusedError } from './port.ts';
+import { ConsulError, PartialReadError, TtlRefusedError } from './port.ts';
 
 const pattern = /Invalid Session TTL '[^']*', must be between \[([^=\]]+)=([^\]]+)\]/i;
 
@@ -41,6 +41,7 @@ export function toTtlRefusal(error: unknown): TtlRefusedError | null {
 
 /** Consul reports a missing permission with several statuses, so only its text identifies one. */
 export function isAccessDenied(error: unknown): boolean {
+  if (error instanceof PartialReadError) return true;
   return error instanceof ConsulError && /permission denied|ACL not found/i.test(error.message);
 }
 

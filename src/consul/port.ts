@@ -8,7 +8,7 @@ export interface ConsulPort {
   /**
    * One blocking read of everything below `prefix`. `index` 0 answers at once; otherwise the answer comes when
    * something below the prefix is newer than `index`, or after `waitMs` (plus up to a sixteenth). A missing prefix is
-   * an empty list. Throws ConsulError.
+   * an empty list. `prefix` must be within one scope. Throws ConsulError, or PartialReadError if ACLs hide some of the keys.
    */
   readPrefix(prefix: string, options: ReadOptions): Promise<PrefixRead>;
   /**
@@ -152,6 +152,15 @@ export class ConsulError extends Error {
   constructor(message: string, statusCode: number | null, options?: ErrorOptions) {
     super(message, options);
     this.statusCode = statusCode;
+  }
+}
+
+/** ACLs have hidden keys of the scope, which would otherwise pass for deleted. Consul 1.8.7 does not report that. */
+export class PartialReadError extends ConsulError {
+  override readonly name: string = 'PartialReadError';
+
+  constructor(prefix: string) {
+    super(`cannot read the keys: the token may not read all keys below ${prefix} (key_prefix read)`, 403);
   }
 }
 

@@ -18,12 +18,15 @@ export interface ConsulRequest {
   readonly method: 'GET' | 'PUT';
   /** Below `/v1`, URL-encoded, without a query. */
   readonly path: string;
+  /** URL-encoded, without `?`. */
+  readonly query?: string;
   readonly body?: unknown;
 }
 
 export interface ConsulReply {
   readonly status: number;
   readonly text: string;
+  readonly isFiltered: boolean;
 }
 
 const timeoutMs = 2_000;
@@ -65,15 +68,19 @@ function expectedName({ tlsServerName: name }: ConsulEndpoint): RequestOptions {
 export async function requestOnce(
   endpoint: ConsulEndpoint,
   secrets: ConsulSecrets,
-  { method, path, body }: ConsulRequest,
+  { method, path, query, body }: ConsulRequest,
 ): Promise<ConsulReply> {
   // Loaded on demand, because most lifelines never fence. Built-in modules need no disk.
   const { request } = endpoint.scheme === 'https' ? await import('node:https') : await import('node:http');
+  const parameters = [
+    ...(query === undefined ? [] : [query]),
+    ...(endpoint.dc === null ? [] : [`dc=${encodeURIComponent(endpoint.dc)}`]),
+  ];
   const options: RequestOptions = {
     host: endpoint.host.replace(/^\[(.*)\]$/, '$1'),
     port: endpoint.port,
     method,
-    path: `/v1${path}${endpoint.dc === null ? '' : `?dc=${encodeURIComponent(endpoint.dc)}`}`,
+    path: `/v1${path}${parameters.length === 0 ? '' : `?${parameters.join('&')}`}`,
     headers: { 'content-type': 'application/json' },
     agent: false,
     signal: AbortSignal.timeout(timeoutMs),
@@ -83,13 +90,18 @@ export async function requestOnce(
       let text = '';
       response.setEncoding('utf8');
       response.on('data', (chunk: string) => (text += chunk));
-      response.on('end', () => resolve({ status: response.statusCode ?? 0, text }));
+      response.on('end', () => resolve({ status: response.statusCode ?? 0, text, isFiltered: isFiltered(response) }));
       response.on('error', reject);
     };
     request(withAccess(options, endpoint, secrets), receive)
       .on('error', reject)
       .end(body === undefined ? undefined : JSON.stringify(body));
   });
+}
+
+/** Whether Consul has left out results that the token may not read. */
+export function isFiltered({ headers }: IncomingMessage): boolean {
+  return headers['x-consul-results-filtered-by-acls'] === 'true';
 }
 
 /** Consul answers 409 both to a failed condition and to a missing permission in a transaction; only the text differs. */

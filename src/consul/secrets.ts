@@ -8,21 +8,26 @@ import { isDenied, requestOnce, type ConsulEndpoint, type ConsulRequest, type Co
 import { type Tenant, txnOperation } from './wire.ts';
 
 /** A permission that a client relies on. */
-export type Permission = 'read keys' | 'write keys' | 'renew the session';
+export type Permission = 'read keys' | 'read all keys of the cluster' | 'write keys' | 'renew the session';
 
 export interface SecretKeeper extends Credential {
   /** The secrets in use. Does no I/O. */
   peek(): ConsulSecrets;
   /** The same, but throws ConsulError while the token file has never been readable. */
   get(): Promise<ConsulSecrets>;
-  /** Records that a replacement token needs this permission for `subject`, a key or a session ID. */
+  /** Records that a replacement token needs this permission for `subject`, a key, a prefix or a session ID. */
   require(permission: Permission, subject: string): void;
 }
 
 /** Requests that test a permission and change no key. */
 const probes: Readonly<Record<Permission, (subject: string, tenant: Tenant) => ConsulRequest>> = {
-  // A single key, because a recursive read without the permission just finds no keys.
+  // A single key, because a recursive read without the permission just finds no keys in older releases of Consul.
   'read keys': (key) => ({ method: 'GET', path: `/kv/${encodeURIComponent(key)}` }),
+  'read all keys of the cluster': (prefix) => ({
+    method: 'GET',
+    path: `/kv/${encodeURIComponent(prefix)}`,
+    query: 'recurse',
+  }),
   'write keys': (key, tenant) => ({
     method: 'PUT',
     path: '/txn',
@@ -55,7 +60,7 @@ export function keepSecrets(endpoint: () => ConsulEndpoint, onTlsReplaced: () =>
     for (const [permission, subject] of required) {
       const secrets = { ...peek(), token: candidate };
       const reply = await requestOnce(endpoint(), secrets, probes[permission](subject, endpoint())).catch(() => null);
-      if (reply !== null && isDenied(reply))
+      if (reply !== null && (isDenied(reply) || reply.isFiltered))
         throw new CredentialError(`Consul does not allow ${name} to ${permission}`);
       if (reply === null || ![200, 404, 409].includes(reply.status))
         throw new CredentialError(`${name} cannot be tested while Consul is unavailable`);

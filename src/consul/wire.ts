@@ -47,8 +47,6 @@ export function prefixRead([response, data]: Answer): PrefixRead {
       'cannot read the keys: the response has no X-Consul-Index header, so it is not from Consul',
       null,
     );
-  if (response.headers['x-consul-results-filtered-by-acls'] === 'true')
-    throw new ConsulError('cannot read the keys: the token may not read all of them (key_prefix read)', 403);
   if (response.statusCode === 404) return { index, entries: [] };
   if (!Array.isArray(data)) throw new ConsulError('cannot read the keys: the response is not a list of keys', null);
   return { index, entries: (data as readonly KvItem[]).map(kvEntry) };

@@ -9,7 +9,7 @@ import type { ConsulConfig } from '../../config/sections/consul.ts';
 import { createConsulClient, type ConsulClient } from '../../consul/client.ts';
 import { decodeKeys } from '../../consul/codec.ts';
 import { scopeKeys } from '../../consul/keys.ts';
-import { ConsulError } from '../../consul/port.ts';
+import { ConsulError, PartialReadError, type PrefixRead } from '../../consul/port.ts';
 import { passwordFromFile } from '../../postgres/connection/passfile.ts';
 import { ConfigurationError } from '../failure.ts';
 import type { FoundServer, KnownClusters } from './found.ts';
@@ -40,11 +40,7 @@ export function consulClient(consul: ConsulConfig): ConsulClient {
 
 /** Every cluster below the namespace that the token may see. Throws ConsulError when Consul does not answer. */
 export async function clustersIn(consul: ConsulClient, namespace: string, signal: AbortSignal): Promise<KnownClusters> {
-  const read = await consul.readPrefix(`${namespace}/`, { index: 0, waitMs: 0, signal }).catch((error: unknown) => {
-    // A token for one cluster may not list the others.
-    if (error instanceof ConsulError && error.statusCode === 403) return { index: 0, entries: [] };
-    throw error;
-  });
+  const read = await consul.visibleKeys(`${namespace}/`, signal).catch(noKeysIfDenied);
   const scopes = new Set(read.entries.map(({ key }) => key.slice(namespace.length + 1).split('/')[0] ?? ''));
   return new Map(
     [...scopes].map((scope) => {
@@ -53,6 +49,29 @@ export async function clustersIn(consul: ConsulClient, namespace: string, signal
       return [scope, decodeKeys(names, { ...read, entries }, decodeDynamicConfig).keys];
     }),
   );
+}
+
+/**
+ * `clusters` with all keys of the cluster that the file is for. A listing may omit some, and the member would then get a second
+ * name, under which its server looks like a second primary. Throws ConsulError, also if ACLs hide some of these keys.
+ */
+export async function withOwnCluster(
+  clusters: KnownClusters,
+  consul: ConsulClient,
+  { namespace, scope }: { readonly namespace: string; readonly scope: string },
+  signal: AbortSignal,
+): Promise<KnownClusters> {
+  const names = scopeKeys(namespace, scope);
+  const read = await consul.readPrefix(names.prefix, { index: 0, waitMs: 0, signal }).catch(noKeysIfDenied);
+  if (read.entries.length === 0) return clusters;
+  return new Map([...clusters, [scope, decodeKeys(names, read, decodeDynamicConfig).keys]]);
+}
+
+/** A token for one cluster may not list the others, and the checks at the end of `init` report a token that is refused. */
+function noKeysIfDenied(error: unknown): PrefixRead {
+  const isDenied = error instanceof ConsulError && error.statusCode === 403;
+  if (!isDenied || error instanceof PartialReadError) throw error;
+  return { index: 0, entries: [] };
 }
 
 /** This host's addresses; first the one under which the Consul agent on it is known to all others. */

@@ -6,6 +6,7 @@ import { describeError } from '../../base/errors.ts';
 import { listed } from '../../base/listed.ts';
 import { printable } from '../../base/printable.ts';
 import { type AgentConfig, decodeAgentConfig } from '../../config/agent.ts';
+import { mistakeIn } from '../../config/check-setting.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { versionText } from '../../domain/version.ts';
@@ -20,7 +21,7 @@ import type { Terminal } from '../terminal/terminal.ts';
 import { answersFor, type InitOptions } from './answers.ts';
 import { configFileText, settingsFor } from './config-file.ts';
 import { type Found, type FoundServer, knownScope } from './found.ts';
-import { clustersIn, consulClient, consulOf, hostName, ownAddresses } from './host.ts';
+import { clustersIn, consulClient, consulOf, hostName, ownAddresses, withOwnCluster } from './host.ts';
 import { presentFile, refuseUnwritable, writeConfigFile } from './place.ts';
 import type { Manager } from './postgres/introduction.ts';
 import { consulAgain, droppedSettings, findServerAgain, previousConfig } from './previous.ts';
@@ -68,7 +69,12 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
   const previous = before === null ? null : await previousConfig(configFile, terminal.stop);
   const namespace = previous?.namespace ?? 'service';
   const { consul, ownToken } = await consulAccess(options, previous, piped, terminal);
-  const found = await explore(consul, namespace, () => findServerAgain(options, previous, terminal), terminal.stop);
+  const found = await explore(
+    consul,
+    { namespace, scope: options.scope },
+    () => findServerAgain(options, previous, terminal),
+    terminal.stop,
+  );
   for (const line of summaryLines(found)) terminal.out(printable(line));
   const tokenFile = ownToken === null ? consul.tokenFile : tokenFileFor(configFile);
   // Another server on this host is another member.
@@ -127,15 +133,20 @@ async function consulAccess(
 
 async function explore(
   consul: ConsulConfig,
-  namespace: string,
-  server: () => Promise<FoundServer>,
+  { namespace, scope: given }: { readonly namespace: string; readonly scope: string | null },
+  findServer: () => Promise<FoundServer>,
   signal: AbortSignal,
 ): Promise<Found> {
   const client = consulClient(consul);
   try {
-    const clusters = await clustersIn(client, namespace, signal);
+    const visible = await clustersIn(client, namespace, signal);
     const addresses = await ownAddresses(client, consul, signal);
-    return { server: await server(), clusters, addresses, hostName: hostName() };
+    const server = await findServer();
+    const scope = given ?? knownScope({ server, clusters: visible });
+    // An invalid --scope is reported with the other answers.
+    const isUsable = scope !== null && mistakeIn('scope', scope) === null;
+    const clusters = isUsable ? await withOwnCluster(visible, client, { namespace, scope }, signal) : visible;
+    return { server, clusters, addresses, hostName: hostName() };
   } finally {
     client.close();
   }

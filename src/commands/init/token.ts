@@ -75,7 +75,7 @@ export async function askForToken(
 async function isUnknown(consul: ConsulConfig, { namespace }: TokenUse, signal: AbortSignal): Promise<boolean> {
   const client = consulClient(consul);
   return client
-    .readPrefix(scopeKeys(namespace, '').leader, { index: 0, waitMs: 0, signal })
+    .visibleKeys(scopeKeys(namespace, '').leader, signal)
     .then(
       () => false,
       (error: unknown) => isAccessDenied(error),

@@ -1,16 +1,21 @@
 import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { appendFile, readFile, stat } from 'node:fs/promises';
 import { createServer } from 'node:net';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { agentConfig } from '../../../src/commands/agent.ts';
 import { runCommandLine } from '../../../src/commands/command-line.ts';
+import { encodeMember } from '../../../src/consul/codec/member.ts';
 import { agentPolicy } from '../../../src/consul/policy.ts';
 import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul, findPostgres } from '../../sandbox/locate.ts';
 import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { aMember } from '../../support/turns.ts';
 
 const never = new AbortController().signal;
 let sandbox: Sandbox;
@@ -19,18 +24,21 @@ let primary: PostgresServer;
 let token: string;
 let otherToken: string;
 
-async function tokenFor(scope: string): Promise<string> {
-  const Rules = agentPolicy({ namespace: 'service', scope });
-  await consul.request('PUT', '/v1/acl/policy', JSON.stringify({ Name: scope, Rules }));
-  const created = await consul.request('PUT', '/v1/acl/token', JSON.stringify({ Policies: [{ Name: scope }] }));
+async function tokenFor(scope: string, moreRules = ''): Promise<string> {
+  const Rules = `${agentPolicy({ namespace: 'service', scope })}\n${moreRules}`;
+  const Name = `policy-${randomUUID()}`;
+  await consul.request('PUT', '/v1/acl/policy', JSON.stringify({ Name, Rules }));
+  const created = await consul.request('PUT', '/v1/acl/token', JSON.stringify({ Policies: [{ Name }] }));
   return (JSON.parse(created) as { readonly SecretID: string }).SecretID;
 }
 
 beforeAll(async () => {
   sandbox = await Sandbox.open();
-  consul = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', acl: true });
+  consul = await startConsul(sandbox, { consul: await findConsul(), current: true, mode: 'dev', acl: true });
   primary = await startPrimary(sandbox, { name: 'first', postgres: await findPostgres(undefined) });
   [token, otherToken] = [await tokenFor('shop'), await tokenFor('other')];
+  // No token may read this cluster. Its name begins like the key that tests a token for an unknown scope.
+  await consul.request('PUT', '/v1/kv/service/leaderboard/config', '{}');
 }, 120_000);
 afterAll(() => sandbox.close());
 
@@ -125,4 +133,39 @@ test('init --force keeps every answer, and the REST port that the agent occupies
 
   await scripted(file, ['init', '--yes', '--force', '--name', 'renamed']);
   expect(await configOf(file)).toMatchObject({ name: 'renamed', ha: 'manage', restapi: { listen: { port } } });
+});
+
+describe('among clusters that the token may not read', () => {
+  /** Writes the keys of a running agent named db-one. */
+  async function publish(scope: string): Promise<void> {
+    const [row] = await primary.query<{ id: string }>('select system_identifier::text as id from pg_control_system()');
+    const connUrl = `postgres://${hostname()}:${primary.port}/postgres`;
+    const session = JSON.parse(await consul.request('PUT', '/v1/session/create')) as { readonly ID: string };
+    const member = encodeMember(aMember('db-one', { connUrl }));
+    await consul.request('PUT', `/v1/kv/service/${scope}/initialize`, row?.id);
+    await consul.request('PUT', `/v1/kv/service/${scope}/members/db-one?acquire=${session.ID}`, member);
+    onTestFinished(async () => void (await consul.request('DELETE', `/v1/kv/service/${scope}/?recurse`)));
+  }
+  const init = (file: string, secret: string, ...more: readonly string[]): Promise<string> =>
+    scripted(file, ['init', '--yes', ...place(), '--token-file', '-', ...more], secret);
+
+  test.each([
+    ['found', []],
+    ['15/main', ['--scope', '15/main']],
+  ])('init finds the cluster %s and the name of its member', async (scope, options) => {
+    await publish(scope);
+    const file = fileOf(`among-${options.length}.yml`);
+    const said = await init(file, await tokenFor(scope), ...options);
+    expect(said).toContain(`Found the cluster in Consul: ${scope}`);
+    expect(said).not.toContain('stop PostgreSQL');
+    expect(await configOf(file)).toMatchObject({ scope, name: 'db-one' });
+  });
+
+  test('init does not guess a name if keys of its own cluster are hidden', async () => {
+    await publish('partial');
+    const file = fileOf('partial.yml');
+    const secret = await tokenFor('partial', 'key_prefix "service/partial/members/" { policy = "deny" }');
+    expect(await init(file, secret)).toContain('the token may not read all keys below service/partial/');
+    expect(existsSync(file)).toBe(false);
+  });
 });
