@@ -91,7 +91,8 @@ async function runningMember(config: AgentConfig, { consul }: RealPorts, signal:
   const key = memberKey(keys, self.name);
   try {
     await expectWriteAccess(consul, key, signal);
-    const { entries } = await consul.readPrefix(key, { index: 0, waitMs: 0, signal });
+    // The name stays out of the URL, where Consul 1.21.5 refuses spaces and most punctuation.
+    const { entries } = await consul.readPrefix(keys.membersPrefix, { index: 0, waitMs: 0, signal });
     const entry = entries.find((one) => one.key === key);
     const member = decodeMember(entry?.value ?? '', () => undefined);
     if (entry?.session == null || member?.connUrl !== self.connUrl)

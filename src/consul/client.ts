@@ -5,7 +5,7 @@ import Consul from 'consul';
 import { waitAtMost } from '../credentials/coalesced.ts';
 import { combined, type Credential } from '../credentials/credential.ts';
 import { keepAddress } from '../names/lookup.ts';
-import { isAccessDenied, toConsulError, toTtlRefusal } from './failure.ts';
+import { isAccessDenied, toConsulError, toKeyRefusal, toTtlRefusal } from './failure.ts';
 import { localServicesIn, type LocalService } from './local-services.ts';
 import {
   ConsulError,
@@ -122,7 +122,9 @@ export function createConsulClient(
     const mode = consistency === 'default' ? {} : { [consistency]: true };
     const answer: unknown = await send('read the keys', answerWithinMs, signal, (common) =>
       client.kv.get(Object.assign({ key: prefix, recurse: true }, common, blocking, mode)),
-    );
+    ).catch((error: unknown) => {
+      throw toKeyRefusal(error, prefix) ?? error;
+    });
     return answer as wire.Answer;
   };
 

@@ -39,6 +39,16 @@ export function toTtlRefusal(error: unknown): TtlRefusedError | null {
   return new TtlRefusedError(error.message, bounds.minSeconds, bounds.maxSeconds);
 }
 
+/** An explanation if Consul refused `prefix` as the path of a URL; null otherwise. Transactions have their keys in the body. */
+export function toKeyRefusal(error: unknown, prefix: string): ConsulError | null {
+  if (!(error instanceof ConsulError) || !/invalid key name/i.test(error.message)) return null;
+  return new ConsulError(
+    `cannot read the keys: Consul refuses the key prefix ${JSON.stringify(prefix)} as an invalid key name; ` +
+      'Consul 1.21.5 allows only ASCII letters, digits and ,_./-?&= in it, so upgrade Consul, or choose another scope or namespace',
+    error.statusCode,
+  );
+}
+
 /** Consul reports a missing permission with several statuses, so only its text identifies one. */
 export function isAccessDenied(error: unknown): boolean {
   if (error instanceof PartialReadError) return true;

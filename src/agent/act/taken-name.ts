@@ -33,7 +33,8 @@ export async function refuseTakenName(
   const key = memberKey(keys, self.name);
   const never = new AbortController().signal;
   const read = await answerWithin(clock, limitMs, never, (signal) =>
-    consul.readPrefix(key, { index: 0, waitMs: limitMs, signal }),
+    // The name stays out of the URL, where Consul 1.21.5 refuses spaces and most punctuation.
+    consul.readPrefix(keys.membersPrefix, { index: 0, waitMs: limitMs, signal }),
   ).catch(() => null);
   const entry = read?.entries.find((one) => one.key === key);
   const member = entry?.session == null ? null : decodeMember(entry.value ?? '', () => undefined);
