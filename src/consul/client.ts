@@ -259,7 +259,11 @@ export function createConsulClient(
     },
 
     async deregisterCheck(id, signal) {
-      await put('deregister the check', `/agent/check/deregister/${encodeURIComponent(id)}`, {}, {}, signal);
+      try {
+        await put('deregister the check', `/agent/check/deregister/${encodeURIComponent(id)}`, {}, {}, signal);
+      } catch (error) {
+        if (!(error instanceof ConsulError && wire.isUnknownCheck(error))) throw error;
+      }
     },
 
     async updateTtlCheck(checkId, status, output, signal) {

@@ -55,6 +55,12 @@ export function isAccessDenied(error: unknown): boolean {
   return error instanceof ConsulError && /permission denied|ACL not found/i.test(error.message);
 }
 
+/** Whether the same request may succeed later: there was no answer, a server failed, or a rate limit was exceeded (429). */
+export function isTemporary(error: unknown): boolean {
+  if (!(error instanceof ConsulError)) return false;
+  return error.statusCode === null || error.statusCode === 429 || error.statusCode >= 500;
+}
+
 type Response = IncomingMessage & { readonly body?: unknown };
 
 function responseOf(error: unknown): Response | undefined {

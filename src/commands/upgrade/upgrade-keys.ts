@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { describeError } from '../../base/errors.ts';
+import { isTemporary } from '../../consul/failure.ts';
 import { ConsulError, type KvEntry, type TxnOperation } from '../../consul/port.ts';
 import type { ScopeKeys } from '../../consul/keys.ts';
 import type { ClusterReading } from '../cluster.ts';
@@ -69,8 +70,7 @@ export async function transferScope(
       if (same === refused) throw new Error(`Consul refused the write: ${result.why}`);
       refused = same;
     } catch (error) {
-      const isSilent = error instanceof ConsulError && (error.statusCode === null || error.statusCode >= 500);
-      if (!isSilent || terminal.stop.aborted) throw error;
+      if (!isTemporary(error) || terminal.stop.aborted) throw error;
       const trouble = describeError(error);
       if (trouble !== lastTrouble) terminal.err(`Consul has not answered yet; retrying: ${trouble}`);
       lastTrouble = trouble;
