@@ -144,7 +144,9 @@ describe('among clusters that the token may not read', () => {
     const member = encodeMember(aMember('db-one', { connUrl }));
     await consul.request('PUT', `/v1/kv/service/${scope}/initialize`, row?.id);
     await consul.request('PUT', `/v1/kv/service/${scope}/members/db-one?acquire=${session.ID}`, member);
-    onTestFinished(async () => void (await consul.request('DELETE', `/v1/kv/service/${scope}/?recurse`)));
+    onTestFinished(async () => {
+      await consul.request('DELETE', `/v1/kv/service/${scope}/?recurse`);
+    });
   }
   const init = (file: string, secret: string, ...more: readonly string[]): Promise<string> =>
     scripted(file, ['init', '--yes', ...place(), '--token-file', '-', ...more], secret);

@@ -4,7 +4,9 @@ import { randomUUID } from 'node:crypto';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { refuseTakenName, TakenNameError } from '../../../src/agent/act/taken-name.ts';
+import { checkReplacement } from '../../../src/commands/replacement.ts';
 import { transferScope } from '../../../src/commands/upgrade/upgrade-keys.ts';
+import { decodeAgentConfig } from '../../../src/config/agent.ts';
 import { type ConsulClient, createConsulClient } from '../../../src/consul/client.ts';
 import { encodeMember } from '../../../src/consul/codec/member.ts';
 import { isAccessDenied } from '../../../src/consul/failure.ts';
@@ -13,6 +15,7 @@ import { clientConfig, clientOf } from '../../sandbox/consul-client.ts';
 import { type Imitation, imitateCurrentConsul } from '../../sandbox/consul-imitation.ts';
 import { type ConsulAgent, startConsul } from '../../sandbox/consul-server.ts';
 import { findConsul } from '../../sandbox/locate.ts';
+import { freePort } from '../../sandbox/ports.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { aMember, aSelf } from '../../support/turns.ts';
 import { freshScope, never, realClock, serve, sessionSpec } from './fixtures.ts';
@@ -96,6 +99,21 @@ describe('the key validation of 1.21.5', () => {
     await consul.transact([{ verb: 'lock', key: memberKey(keys, name), value, session }], never);
     await expect(refuseTakenName(aSelf(name, { ha: 'manage' }), keys, { consul, clock: realClock })).rejects.toThrow(
       TakenNameError,
+    );
+  });
+
+  test('does not keep --replace from looking for the running agent', async () => {
+    const [, { port }] = await imitated();
+    const file = {
+      scope: 'replaced',
+      name: 'db 1:50%',
+      consul: { host: `127.0.0.1:${port}`, token: server.token },
+      postgresql: { data_dir: await sandbox.makeFolder('data'), listen: `127.0.0.1:${await freePort()}` },
+    };
+    const read = decodeAgentConfig(JSON.stringify(file), {});
+    if ('problems' in read) throw new Error(read.problems.map(({ what }) => what).join('; '));
+    await expect(checkReplacement(read.config, never)).rejects.toThrow(
+      'no running agent of this server holds the Consul key service/replaced/members/db 1:50%',
     );
   });
 
