@@ -5,6 +5,13 @@ x-consul: &consul
   image: ${CONSUL_IMAGE:-hashicorp/consul:1.20}
   restart: unless-stopped
 
+# By default a server that was stopped for a week refuses to start. The image turns this variable into a configuration file.
+# The setting is not in consul-server.hcl because the tests also run that file on Consul 1.8.7, which refuses it.
+x-consul-server: &consul-server
+  <<: *consul
+  environment:
+    CONSUL_LOCAL_CONFIG: '{"server_rejoin_age_max": "87600h"}'
+
 # No common `image`: building one name several times at once is an error in newer versions of Docker. All layers are shared.
 x-built: &built
   build:
@@ -26,16 +33,16 @@ x-primary: &primary
 
 services:
   consul1:
-    <<: *consul
+    <<: *consul-server
     command: agent -node=consul1
     volumes: ['./consul-server.hcl:/consul/config/server.hcl:ro', 'consul1:/consul/data']
     ports: ['127.0.0.1:${CONSUL_UI_PORT:-8500}:8500']
   consul2:
-    <<: *consul
+    <<: *consul-server
     command: agent -node=consul2
     volumes: ['./consul-server.hcl:/consul/config/server.hcl:ro', 'consul2:/consul/data']
   consul3:
-    <<: *consul
+    <<: *consul-server
     command: agent -node=consul3
     volumes: ['./consul-server.hcl:/consul/config/server.hcl:ro', 'consul3:/consul/data']
 

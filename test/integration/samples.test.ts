@@ -8,6 +8,8 @@ import { beforeEach, expect, test } from 'vitest';
 import { parse, parseDocument } from 'yaml';
 import { decodeAgentConfig } from '../../src/config/agent.ts';
 import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
+import { durationSeconds } from '../../src/consul/failure.ts';
+import { isAtLeast } from '../sandbox/consul-server.ts';
 import { findConsul } from '../sandbox/locate.ts';
 import { promtool } from '../sandbox/promtool.ts';
 import { run } from '../sandbox/run.ts';
@@ -33,6 +35,23 @@ test.each(['compose/consul-client.hcl', 'compose/consul-server.hcl'])('Consul ac
   const address = join(folder, 'address.json');
   await writeFile(address, JSON.stringify({ bind_addr: '127.0.0.1' }));
   expect(await run((await findConsul()).file, ['validate', pathOf(sample), address])).toContain('is valid');
+});
+
+test("the Compose trial's Consul servers start after a year offline", async () => {
+  const { services } = parse(await textOf('compose/docker-compose.yml'), { merge: true }) as {
+    readonly services: Readonly<Record<string, { readonly environment?: Readonly<Record<string, string>> }>>;
+  };
+  const added = ['consul1', 'consul2', 'consul3'].map((name) => services[name]?.environment?.['CONSUL_LOCAL_CONFIG']);
+  const [text = '{}', ...others] = added;
+  expect(others).toEqual([text, text]);
+  const { server_rejoin_age_max: age = '' } = JSON.parse(text) as { readonly server_rejoin_age_max?: string };
+  expect(durationSeconds(age)).toBeGreaterThan(365 * 24 * 3_600);
+
+  const local = join(folder, 'local.json');
+  await writeFile(local, JSON.stringify({ ...(JSON.parse(text) as object), bind_addr: '127.0.0.1' }));
+  const consul = await findConsul();
+  const said = await run(consul.file, ['validate', pathOf('compose/consul-server.hcl'), local]).catch(String);
+  expect(said).toMatch(isAtLeast(consul, 1, 15) ? /is valid/ : /invalid config key server_rejoin_age_max/);
 });
 
 test('Prometheus accepts both of its samples', async () => {

@@ -365,7 +365,7 @@ async function makeCertificates(consul: ConsulBinary, home: string): Promise<Cer
   };
 }
 
-function isAtLeast(consul: ConsulBinary, major: number, minor: number): boolean {
+export function isAtLeast(consul: ConsulBinary, major: number, minor: number): boolean {
   const [hasMajor = 0, hasMinor = 0] = consul.version.split('.').map(Number);
   return hasMajor > major || (hasMajor === major && hasMinor >= minor);
 }
