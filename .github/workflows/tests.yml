@@ -22,7 +22,7 @@ jobs:
     container: &debian # Debian 12 with Node.js 20 and git; steps run as root.
       image: node:20-bookworm
       # The tests create network namespaces and mount file systems. --init reaps the processes of killed servers.
-      options: --privileged --init --shm-size 2g
+      options: &privileged --privileged --init --shm-size 2g
     steps:
       - &checkout
         uses: actions/checkout@v5
@@ -38,6 +38,52 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - run: .ci/run
+
+  # The tests that otherwise run behind the imitation of current Consul, on real releases. 1.21.5 has the strictest key validation.
+  consul:
+    if: github.event_name != 'pull_request'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        consul: ['1.15.10', '1.20.6', '1.21.5', '1.22.7', '2.1.0']
+    container: *debian
+    steps:
+      - *checkout
+      - *trust
+      - *micromamba
+      # Not by CONSUL_VERSION: after a failed download the tests would use Debian's 1.8.7, and pass.
+      - name: Install Consul ${{ matrix.consul }}
+        env:
+          VERSION: ${{ matrix.consul }}
+        working-directory: /tmp
+        run: |
+          base="https://releases.hashicorp.com/consul/$VERSION/consul_$VERSION"
+          curl --fail --silent --show-error --retry 3 --remote-name-all "${base}_linux_amd64.zip" "${base}_SHA256SUMS"
+          sha256sum --check --ignore-missing "consul_${VERSION}_SHA256SUMS"
+          unzip "consul_${VERSION}_linux_amd64.zip" consul -d /usr/local/bin
+      - run: .ci/run integration firstday --ci integration/consul/ integration/cli/init integration/samples suites/firstday/
+        env:
+          CONSUL_BIN: /usr/local/bin/consul
+
+  # The job `ci` on newer versions of Node.js.
+  node:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [22, 24, 26]
+    container:
+      image: node:${{ matrix.node }}-bookworm
+      options: *privileged
+    steps:
+      - *checkout
+      - *trust
+      - *micromamba
       - run: .ci/run
 
   # The release check, in parts: a hosted job ends after six hours. The job `ci` has run the checks of types, lint and format.
