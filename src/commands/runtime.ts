@@ -57,8 +57,10 @@ function adopt(tuning: Tuning): void {
 function limitYoungSpace(): void {
   let inForce: number | null = null;
   const adjust = (): void => {
-    const bytes = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
-    const factor = bytes < runtime.tuning.youngMiB * 2 ** 20 ? 2 : 1;
+    const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
+    // The capacity of one of its two halves. In newer versions of V8, `space_size` counts only the pages in use.
+    const halfMiB = Math.round(((young?.space_used_size ?? 0) + (young?.space_available_size ?? 0)) / 2 ** 20);
+    const factor = 2 * halfMiB < runtime.tuning.youngMiB ? 2 : 1;
     if (factor !== inForce) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
     inForce = factor;
   };
