@@ -40,7 +40,7 @@ import {
   wrong,
 } from './field.ts';
 import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from './invalid-slots.ts';
-import { areHarmless, issuesOf } from './issues.ts';
+import { areHarmless, issuesOf, withMissedSlots } from './issues.ts';
 import { withEarlierValues } from './later-checks.ts';
 import { leadSettings, observedLead } from './lead.ts';
 import { misplacedFinding, type MisplacedKey, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
@@ -107,7 +107,7 @@ export function decodeDynamicConfig(raw: string, reader: Reader = null, lastGood
   const tolerated = withoutMeaning(document, found.findings, lastGood);
   const { findings, invalid } = excusedInCluster(
     document,
-    tolerated.findings,
+    withMissedSlots(document, tolerated.findings),
     reader === 'manage' ? reader : 'observe',
     lastGood,
   );
@@ -400,9 +400,9 @@ function isMeantFor(document: Readonly<Record<string, unknown>>, slot: unknown):
 
 const wording: Wording = {
   place: (path) => `cluster configuration: ${pathText(path)}`,
-  fix: ({ kind, path, allowed, meant }) => {
-    // Removing a misspelled key would put the default in the place of the setting that was meant.
-    if (meant !== undefined) return '`slotkeeper edit-config`';
+  fix: ({ kind, path, allowed, meant, isMissed }) => {
+    // Removing a misspelled or misplaced key would put the default in the place of the setting that was meant.
+    if (meant !== undefined || isMissed === true) return '`slotkeeper edit-config`';
     // --set has no way to quote a part of a path.
     if (!path.every((part) => /^[A-Za-z0-9_-]+$/.test(part))) return '`slotkeeper edit-config`';
     const value = kind === 'adjusted' ? allowed : kind === 'unknown_key' || kind === 'unused' ? 'null' : null;

@@ -1,6 +1,7 @@
 import { printable } from '../base/printable.ts';
+import type { ConfigDocument } from '../domain/config-document.ts';
 import type { ConfigIssue } from '../domain/config-status.ts';
-import type { Finding } from './field.ts';
+import { type Finding, isMap, valueAt } from './field.ts';
 import { isMistake } from './problems.ts';
 
 const mostListed = 100;
@@ -34,10 +35,20 @@ function isError(finding: Finding): boolean {
   return isMistake(finding) || finding.isMissed === true;
 }
 
-/** Whether all findings are about keys that nothing reads, and that hide nothing which protects data. Patroni's files have such keys. */
+/** Whether all findings are about keys that nothing reads, and that are no misspelling. Patroni's files have such keys. */
 export function areHarmless(findings: readonly Finding[]): boolean {
-  return findings.every(
-    (finding) => (finding.kind === 'unused' || finding.kind === 'unknown_key') && !isError(finding),
+  return findings.every((finding) => finding.kind === 'unused' && finding.meant === undefined && !isError(finding));
+}
+
+/** Marks the stray keys that have a slot's declaration in them, as after an error in indentation. */
+export function withMissedSlots(document: ConfigDocument, findings: readonly Finding[]): readonly Finding[] {
+  const isSlot = (value: unknown): boolean =>
+    isMap(value) && (value['plugin'] !== undefined || value['type'] === 'logical' || value['type'] === 'physical');
+  const hasSlot = (value: unknown): boolean => isSlot(value) || (isMap(value) && Object.values(value).some(isSlot));
+  return findings.map((finding) =>
+    (finding.kind === 'unused' || finding.kind === 'unknown_key') && hasSlot(valueAt(document, finding.path))
+      ? { ...finding, isMissed: true }
+      : finding,
   );
 }
 

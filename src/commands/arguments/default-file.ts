@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { access } from 'node:fs/promises';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /**
@@ -27,7 +27,12 @@ export async function agentFileOf(
   if (argument !== undefined) return argument;
   const named = env['PATRONICTL_CONFIG_FILE'] ?? '';
   if (named === '' || named === defaultFile) return defaultFile;
-  if (!existsSync(defaultFile)) return named;
+  // A folder that cannot be entered may have the file.
+  const isAbsent = await access(defaultFile).then(
+    () => false,
+    (error: unknown) => (error as NodeJS.ErrnoException).code === 'ENOENT',
+  );
+  if (isAbsent) return named;
   const { contentsOf } = await import('../../config/cluster-access.ts');
   if ((await contentsOf(named)) === 'for_clients') return defaultFile;
   if ((await contentsOf(defaultFile)) === 'nothing') return named;

@@ -15,6 +15,7 @@ import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook, ServerTrouble } from '../../domain/server.ts';
+import { notRead } from '../../domain/slot-key.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
 import { versionText } from '../../domain/version.ts';
 import { accessOf, isOpenToAll } from '../../report/rest/access.ts';
@@ -61,6 +62,7 @@ export function clusterFindings(keys: ClusterKeys, ofPatroni: ClusterKeys | null
   return [
     ...(ofPatroni === null ? ownLeader : patroniLeaderFindings(keys, ofPatroni)),
     ...configFindings(keys),
+    ...[...(keys.nearMisses?.keys() ?? [])].map((path) => about(`key ${path}`, 'warning', notRead.message)),
     ...formatFindings(keys),
     ...(ofPatroni !== null && currentStatus(keys) === null ? [] : [about('gate', 'ok', describeGate(keys))]),
   ];

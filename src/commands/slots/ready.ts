@@ -46,9 +46,9 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
     const note = join(postgresql.dataDir, noteName);
     const slots = missing.join(', ');
     if (better === null) {
-      terminal.out(
-        missing.length === 0 ? 'every slot is ready here' : `not ready here or on any other standby: ${slots}`,
-      );
+      const isReported = keys.members.get(name)?.value?.extras != null;
+      const noneMissing = isReported ? 'every slot is ready here' : 'no agent reports the slots here';
+      terminal.out(missing.length === 0 ? noneMissing : `not ready here or on any other standby: ${slots}`);
       return exitCodes.ok;
     }
     const { loopWait } = timesIn(keys);

@@ -345,6 +345,10 @@ describe('the key config_status', () => {
     expect(configStatusDue(read(started('beta'), edited))).toBeNull();
     expect(configStatusDue(read(started('beta'), edited, { leader: null }))).not.toBeNull();
     expect(configStatusDue(read(started('beta'), written, { leader: null }))).toBeNull();
+    // An agent of 0.3.0 would take the answer to a near miss out again.
+    const nearMisses = new Map([['config.json', 8]]);
+    expect(configStatusDue(read(started('beta'), written, { leader: null, nearMisses }))).toBeNull();
+    expect(configStatusDue(read(started(), written, { nearMisses }))).not.toBeNull();
   });
 });
 

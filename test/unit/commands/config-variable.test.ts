@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -77,6 +77,9 @@ test("the argument overrides this host's file, which overrides the variable unle
   expect(warnings).toEqual([]);
   expect(await chosen(undefined, member, ofHost)).toBe(ofHost);
   expect(warnings).toEqual([expect.stringContaining(`using ${ofHost}`)]);
+  const unreachable = join(folder, 'loop.yml');
+  await symlink(unreachable, unreachable);
+  expect(await chosen(undefined, member, unreachable)).toBe(unreachable);
 });
 
 test("init --force does not replace Patroni's file because the variable names it", async () => {

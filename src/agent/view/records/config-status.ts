@@ -81,8 +81,10 @@ function nearMissVerdicts({ nearMisses }: ClusterKeys): readonly (readonly [stri
   ]);
 }
 
+/** Without the near misses: 0.3.0 does not list them, and two agents would overwrite each other forever. */
 function inputsOf({ document, slotKeys, olderMembers }: ConfigStatus): unknown {
-  const versions = new Map([...slotKeys].map(([path, { modifyIndex }]) => [path, modifyIndex]));
+  const read = [...slotKeys].filter(([path]) => path.startsWith('config/'));
+  const versions = new Map(read.map(([path, { modifyIndex }]) => [path, modifyIndex]));
   return [document.modifyIndex, versions, olderMembers];
 }
 
