@@ -10,7 +10,7 @@ COPY scripts ./scripts
 # The build installs the development dependencies, which the second step replaces.
 RUN npm run build && npm ci --omit=dev --ignore-scripts
 # Node.js needs this library from version 25 on, and PostgreSQL's image may lack it.
-RUN mkdir /libraries && for file in /usr/lib/*/libatomic.so.1; do [ ! -e "$file" ] || cp -L "$file" /libraries; done
+RUN mkdir /libraries && for file in /usr/lib/libatomic.so.1 /usr/lib/*/libatomic.so.1; do [ ! -e "$file" ] || cp -L "$file" /libraries; done
 
 FROM ${POSTGRES_IMAGE}
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
