@@ -104,13 +104,18 @@ const tasks = {
     const { tsImport } = await import('tsx/esm/api');
     const { selectionOf, usage } = await tsImport('./test-selection.ts', import.meta.url);
     if (args.includes('--help')) return console.log(usage());
+    const { releaseParts } = await tsImport('./release/items.ts', import.meta.url);
+    const parts = args.filter((arg) => arg !== '--release');
+    // With further arguments these are vitest's, and the run is an ordinary one.
+    if (parts.length < args.length && parts.every((part) => releaseParts.includes(part)))
+      return runTypeScript('scripts/release/main.ts', parts);
     const { extent, suites, needs, vitest, budgets } = selectionOf(args, Boolean(process.env.CI));
     if (extent !== 'suite') process.env.SLOTKEEPER_TEST_EXTENT = extent;
     if (needs.length > 0) await runTypeScript('scripts/prerequisites.ts', needs);
     if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
     const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
     if (packages.size > 0) await tasks.package(['--fast', ...packages]);
-    const isWholeRun = args.every((arg) => ['--ci', '--long', '--release'].includes(arg));
+    const isWholeRun = args.every((arg) => ['--ci', '--long'].includes(arg));
     if (isWholeRun) await build();
     const linted = isWholeRun && extent === 'ci' ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
     // At the same time: lint takes minutes of one core. The tests that could mind come last.

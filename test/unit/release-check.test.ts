@@ -2,8 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { releaseItems } from '../../scripts/release/items.ts';
+import { openItems, resultTable, type Version } from '../../scripts/release/results.ts';
 import { selectionOf } from '../../scripts/test-selection.ts';
 import { run } from '../sandbox/run.ts';
 import { suites } from '../suites.ts';
@@ -17,6 +19,8 @@ test('the release check selects every test file, once', async () => {
   const selected = (JSON.parse(listed) as { file: string }[]).map(({ file }) => relative(join(root, 'test'), file));
   const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' });
   expect(selected.sort()).toEqual(files.filter((file) => file.endsWith('.test.ts')).sort());
+  const required = releaseItems().filter(({ part }) => Object.hasOwn(suites, part));
+  expect(required.map(({ name }) => relative('test', name)).sort()).toEqual(selected);
 });
 
 test('a part of the release check runs the named suites, with all prerequisites', () => {
@@ -37,4 +41,44 @@ test('the scheduled workflow runs every suite, once', () => {
   };
   const scheduled = workflow.jobs.long.strategy.matrix.suites.flatMap((part) => part.split(' '));
   expect(scheduled.sort()).toEqual(Object.keys(suites).sort());
+});
+
+describe('the stored results', () => {
+  const [before, now] = [
+    { tree: 't1', commit: 'c1' },
+    { tree: 't2', commit: 'c2' },
+  ];
+  const items = ['passes', 'fails', 'flaky', 'outdated', 'new'].map((name) => ({ part: 'cluster', name }));
+  const result = (version: Version, name: string, hasPassed: boolean, part = 'cluster') => ({
+    ...version,
+    part,
+    name,
+    hasPassed,
+    seconds: 2,
+  });
+  const results = [
+    result(before, 'outdated', true),
+    result(now, 'passes', true),
+    result(now, 'fails', true),
+    result(now, 'fails', false),
+    result(now, 'flaky', false),
+    result(now, 'flaky', true),
+    result(now, 'new', true, 'versions'),
+  ];
+
+  test('count only for the same tree and part', () => {
+    expect(openItems(items, results, now).map(({ name }) => name)).toEqual(['fails', 'outdated', 'new']);
+  });
+
+  test('show what did not run, and what passed only when repeated', () => {
+    expect(
+      resultTable(items, results, now)
+        .slice(1)
+        .map((line) => line.replaceAll(/ +/g, ' ')),
+    ).toEqual([
+      'cluster 2 1 2 6 c1 (1), none (1)',
+      'failed: cluster fails',
+      'passed only when repeated: cluster flaky',
+    ]);
+  });
 });
