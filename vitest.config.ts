@@ -1,12 +1,15 @@
 import { availableParallelism } from 'node:os';
+import process from 'node:process';
 import { defineConfig } from 'vitest/config';
-import { suites, type Suite } from './test/suites.ts';
+import { suites, type Suite, wholeInTour } from './test/suites.ts';
 import { extent } from './test/support/extent.ts';
 import { Interleaving } from './test/support/interleaving.ts';
 
 const cores = availableParallelism();
 /** Tests with real servers often wait, so one more runs than there are cores. Further ones only make time limits expire. */
 const serverWorkers = Math.min(6, cores + 1);
+
+const done = process.env['SLOTKEEPER_AFTER_TOUR'] === undefined ? [] : wholeInTour;
 
 function filesOf(suite: Suite): string[] {
   const patterns = extent === 'tour' || extent === 'ci' ? (suite[extent] ?? []) : ['**/*'];
@@ -23,7 +26,7 @@ export default defineConfig({
       test: {
         name,
         include: filesOf(suite),
-        exclude: extent === 'long' || extent === 'release' ? [] : [`test/${suite.folder}/long/**`],
+        exclude: extent === 'long' || extent === 'release' ? [] : [`test/${suite.folder}/long/**`, ...done],
         setupFiles: [
           ...(suite.serverless ? [] : ['test/support/server-setup.ts']),
           // The integration suite tests single adapters, not clusters.

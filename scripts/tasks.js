@@ -117,16 +117,15 @@ const tasks = {
     if (packages.size > 0) await tasks.package(['--fast', ...packages]);
     const isWholeRun = args.every((arg) => ['--ci', '--long'].includes(arg));
     if (isWholeRun) await build();
-    const linted = isWholeRun && extent === 'ci' ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
+    const isCi = isWholeRun && extent === 'ci';
+    const linted = isCi ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
+    const onShippedNode = isCi ? await runOnShippedNode(selectionOf([], false).vitest) : [];
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
-    const runAll = async () => [
-      ...(isWholeRun && extent === 'ci' ? await runOnShippedNode(selectionOf([], false).vitest) : []),
-      await runTests(vitest, budgets),
-    ];
-    const [checks, runs] = await Promise.all([
+    const [checks, tests] = await Promise.all([
       isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined, linted) : { passed: 0, failed: 0 },
-      runAll(),
+      runTests(vitest, budgets, { env: isCi ? { SLOTKEEPER_AFTER_TOUR: '1' } : {} }),
     ]);
+    const runs = [...onShippedNode, tests];
     const sum = (field) => runs.reduce((total, each) => total + each[field], 0);
     const passed = checks.passed + sum('passed');
     // A test that skips itself lacks a prerequisite.

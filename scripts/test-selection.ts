@@ -44,9 +44,7 @@ export function selectionOf(args: readonly string[], isCi: boolean): Selection {
 function suitesIn(extent: Extent): readonly string[] {
   if (extent === 'suite' || extent === 'long') return basic;
   if (extent === 'release') return Object.keys(suites);
-  const names = Object.keys(suites).filter((name) => (suites[name]?.[extent] ?? []).length > 0);
-  // CI runs the tour first, which has all unit tests.
-  return extent === 'ci' ? names.filter((name) => name !== 'unit') : names;
+  return Object.keys(suites).filter((name) => (suites[name]?.[extent] ?? []).length > 0);
 }
 
 function needsOf(extent: Extent, chosen: readonly Suite[]): readonly string[] {

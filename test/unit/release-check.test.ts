@@ -6,17 +6,31 @@ import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { releaseItems } from '../../scripts/release/items.ts';
 import { openItems, resultTable, type Version } from '../../scripts/release/results.ts';
-import { selectionOf } from '../../scripts/test-selection.ts';
+import { type Selection, selectionOf } from '../../scripts/test-selection.ts';
 import { run } from '../sandbox/run.ts';
 import { suites } from '../suites.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
-test('the release check selects every test file, once', async () => {
-  const { extent, vitest } = selectionOf(['--release'], true);
+async function filesOf({ extent, vitest }: Selection, env = {}): Promise<string[]> {
   const list = [join(root, 'node_modules/vitest/vitest.mjs'), 'list', '--filesOnly', ...vitest, '--json'];
-  const listed = await run(process.execPath, list, { cwd: root, env: { SLOTKEEPER_TEST_EXTENT: extent } });
-  const selected = (JSON.parse(listed) as { file: string }[]).map(({ file }) => relative(join(root, 'test'), file));
+  const listed = await run(process.execPath, list, { cwd: root, env: { ...env, SLOTKEEPER_TEST_EXTENT: extent } });
+  return (JSON.parse(listed) as { file: string }[]).map(({ file }) => relative(join(root, 'test'), file));
+}
+
+test('CI leaves out only files that its tour has run', async () => {
+  const [tour, afterTour] = [
+    await filesOf(selectionOf([], false)),
+    await filesOf(selectionOf([], true), { SLOTKEEPER_AFTER_TOUR: '1' }),
+  ];
+  const all = await filesOf(selectionOf([], true));
+  const leftOut = all.filter((file) => !afterTour.includes(file));
+  expect(leftOut).toContain('unit/release-check.test.ts');
+  expect(tour).toEqual(expect.arrayContaining(leftOut));
+});
+
+test('the release check selects every test file, once', async () => {
+  const selected = await filesOf(selectionOf(['--release'], true));
   const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' });
   expect(selected.sort()).toEqual(files.filter((file) => file.endsWith('.test.ts')).sort());
   const required = releaseItems().filter(({ part }) => Object.hasOwn(suites, part));
