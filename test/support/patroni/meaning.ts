@@ -8,6 +8,7 @@ import { formatAddress } from '../../../src/config/address.ts';
 import { type AgentConfig, decodeAgentConfig } from '../../../src/config/agent.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { DynamicConfig } from '../../../src/domain/config.ts';
+import { defaultsOfMajor } from '../../../src/domain/standby-minimums.ts';
 import { clusterPostgresOf } from '../../../src/manage/plan/cluster-postgres.ts';
 import { wantedServerPlan } from '../../../src/manage/plan/server-plan.ts';
 import { settingsOfMajor } from '../../../src/postgres/conf/conf-text.ts';
@@ -104,6 +105,6 @@ function meaningOf(file: AgentConfig, cluster: DynamicConfig): Meaning {
       Object.entries({ ...callbacks, pre_promote: prePromote }).filter(([, command]) => command !== null),
     ),
     slots: Object.fromEntries(slots),
-    parameters: settingsOfMajor(wantedServerPlan(view, cluster).parameters, 17),
+    parameters: settingsOfMajor({ ...defaultsOfMajor(17), ...wantedServerPlan(view, cluster).parameters }, 17),
   };
 }
