@@ -26,7 +26,7 @@ export interface Finding {
   readonly meant?: string;
   /** The value that is used instead of an invalid one. It makes the finding a warning. */
   readonly used?: string;
-  /** Of `unused`: a slot or a safeguard is declared here in vain, so the configuration is in effect only in part. */
+  /** The ignored key declares a slot or a safeguard, so only part of the configuration is in effect. */
   readonly isMissed?: true;
 }
 

@@ -1,4 +1,5 @@
 import { access } from 'node:fs/promises';
+import { hasCode } from '../../base/errors.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /**
@@ -30,7 +31,7 @@ export async function agentFileOf(
   // A folder that cannot be entered may have the file.
   const isAbsent = await access(defaultFile).then(
     () => false,
-    (error: unknown) => (error as NodeJS.ErrnoException).code === 'ENOENT',
+    (error: unknown) => hasCode(error, 'ENOENT'),
   );
   if (isAbsent) return named;
   const { contentsOf } = await import('../../config/cluster-access.ts');
