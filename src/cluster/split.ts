@@ -2,6 +2,7 @@ import { inProse } from '../base/command.ts';
 import { leaderName, type ClusterKeys } from '../domain/cluster.ts';
 import { hint, joined, type Advice, type Hint } from '../domain/hints/hint.ts';
 import { step } from '../domain/hints/steps.ts';
+import { listed } from '../base/listed.ts';
 import { addressOf, primariesIn } from './members.ts';
 
 /** Split brain: several servers accept writes at the same time. */
@@ -39,9 +40,20 @@ export function provenPrimaries(
 
 /**
  * Which server to stop. The one that was promoted last has the newest timeline. Without that evidence the holder of the leader key
- * stays, because clients that find the primary through slotkeeper or Consul write there.
+ * stays, because clients that find the primary through slotkeeper or Consul write there. `here`: a member whose key may not exist yet.
  */
-export function whichToStop(keys: ClusterKeys, primaries: readonly string[]): Hint {
+export function whichToStop(
+  keys: ClusterKeys,
+  primaries: readonly string[],
+  here?: { readonly name: string; readonly connUrl: string },
+): Hint {
+  const urlOf = (name: string): string | null =>
+    name === here?.name ? here.connUrl : (keys.members.get(name)?.value?.connUrl ?? null);
+  const namesakes = primaries.filter((one) =>
+    primaries.some((other) => other !== one && urlOf(one) !== null && urlOf(other) === urlOf(one)),
+  );
+  if (namesakes.length > 0)
+    return hint`${inProse(listed(namesakes))} have the same address, so they may be one server with two names: then stop nothing, and correct \`name\` in the agent's file; if they are different servers, keep only the one that clients write to`;
   const stop = (name: string): Hint => {
     const key = keys.members.get(name);
     return step.stopPrimary(name, key === undefined ? null : (addressOf(key)?.host ?? null));

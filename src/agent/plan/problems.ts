@@ -97,7 +97,7 @@ function clusterProblems(view: View): Problem[] {
       code: 'two_primaries',
       severity: 'error',
       what: `${sentenceOf(several)}; no positions are published and no slot is changed until only one remains`,
-      fix: view.consul.keys === null ? null : whichToStop(view.consul.keys, primaries(view)),
+      fix: view.consul.keys === null ? null : whichToStop(view.consul.keys, primaries(view), view.self),
     });
   }
   const outrun = several === null ? outrunBecause(view) : null;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { splitIn } from '../../../../src/cluster/split.ts';
+import { splitIn, whichToStop } from '../../../../src/cluster/split.ts';
 import type { Member } from '../../../../src/domain/cluster.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../../support/turns.ts';
@@ -12,6 +12,25 @@ test('where another program leads, the server stays to which clients write', () 
   expect(textOf(splitIn(keys)?.fix ?? null)).toMatch(
     /^stop PostgreSQL on beta.*; if clients write there, stop PostgreSQL on alpha.* instead/,
   );
+});
+
+test('no server is named for stopping while two primaries have one address', () => {
+  const [, alpha] = primary('alpha');
+  const twice = someKeys({
+    members: new Map([
+      ['alpha', alpha],
+      ['vm', alpha],
+    ]),
+  });
+  const here = { name: 'vm', connUrl: alpha.value!.connUrl! };
+  const hints = [
+    splitIn(twice)?.fix ?? null,
+    whichToStop(someKeys({ members: new Map([['alpha', alpha]]) }), ['alpha', 'vm'], here),
+  ];
+  for (const text of hints.map(textOf)) {
+    expect(text).toMatch(/^alpha and vm have the same address/);
+    expect(text).not.toContain('stop PostgreSQL');
+  }
 });
 
 test('after a promotion, the former primary is to be stopped, even if it still holds the leader key', () => {
