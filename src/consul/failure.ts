@@ -51,8 +51,12 @@ export function toKeyRefusal(error: unknown, prefix: string): ConsulError | null
 
 /** Consul reports a missing permission with several statuses, so only its text identifies one. */
 export function isAccessDenied(error: unknown): boolean {
-  if (error instanceof PartialReadError) return true;
-  return error instanceof ConsulError && /permission denied|ACL not found/i.test(error.message);
+  if (error instanceof PartialReadError || isTokenUnknown(error)) return true;
+  return error instanceof ConsulError && /permission denied/i.test(error.message);
+}
+
+export function isTokenUnknown(error: unknown): boolean {
+  return error instanceof ConsulError && /ACL not found/i.test(error.message);
 }
 
 /** Whether the same request may succeed later: there was no answer, a server failed, or a rate limit was exceeded (429). */

@@ -48,10 +48,10 @@ interface Question {
 
 /**
  * Takes the answers from the options, or else from `previous`, the file that is replaced, or from what was found. Without `--yes`, a
- * person confirms them.
+ * person confirms them. `withScope` adds the keys of a cluster that no listing has shown.
  */
 export async function answersFor(
-  found: Found,
+  explored: { readonly found: Found; readonly withScope: (scope: string) => Promise<Found> },
   consul: ConsulConfig,
   options: InitOptions,
   previous: AgentConfig | null,
@@ -82,22 +82,23 @@ export async function answersFor(
     }
   };
 
-  const { says } = found.server;
+  const { says } = explored.found.server;
   const scope = await answer(
     {
       ...{
         option: '--scope',
         setting: 'scope',
         words: 'the name of the cluster',
-        suggestion: previous?.scope ?? suggestedScope(found),
+        suggestion: previous?.scope ?? suggestedScope(explored.found),
       },
       objection: (name) =>
-        isTaken(name, found) ? `${name} is the name of another cluster in Consul, with different data` : null,
+        isTaken(name, explored.found) ? `${name} is the name of another cluster in Consul, with different data` : null,
     },
     options.scope,
   );
+  const found = await explored.withScope(scope);
   const nameWords = { option: '--name', setting: 'name', words: "this member's name" };
-  const name = await answer({ ...nameWords, suggestion: previous?.name ?? suggestedName(found, scope) }, options.name);
+  const name = await answer({ ...nameWords, suggestion: suggestedName(found, scope, previous?.name) }, options.name);
   const hostWords = { option: '--connect-address', words: 'the address at which other hosts reach this one' };
   const address = addressFrom(
     await answer(

@@ -80,7 +80,12 @@ export async function init(options: InitOptions, terminal: Terminal): Promise<Ex
   // Another server on this host is another member.
   const isSameServer = previous !== null && (await isSamePath(previous.postgresql.dataDir, found.server.says.dataDir));
   const kept = isSameServer ? previous : null;
-  const { answers, notes } = await answersFor(found, { ...consul, tokenFile }, options, kept, terminal);
+  const withScope = async (scope: string): Promise<Found> => {
+    const client = consulClient(consul);
+    const clusters = withOwnCluster(found.clusters, client, { namespace, scope }, terminal.stop);
+    return { ...found, clusters: await clusters.finally(() => client.close()) };
+  };
+  const { answers, notes } = await answersFor({ found, withScope }, { ...consul, tokenFile }, options, kept, terminal);
   const text = configFileText(settingsFor({ ...answers, namespace }));
   const read = decodeAgentConfig(text, {});
   if ('problems' in read)

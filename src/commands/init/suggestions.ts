@@ -17,15 +17,20 @@ export function suggestedScope(found: Found): string | null {
   return knownScope(found) ?? (isName ? clusterName : null);
 }
 
-/** The member's name where Consul has it, else the host's; with the port where another member of the cluster has that. */
-export function suggestedName(found: Found, scope: string): string {
+/**
+ * The member's name where Consul has it, else `previous`, which may have been guessed without a token, else the host's; with the
+ * port where another member of the cluster has that.
+ */
+export function suggestedName(found: Found, scope: string, previous: string | null = null): string {
   const members = found.clusters.get(scope)?.members ?? new Map<string, never>();
   const addressOf = (name: string) => parseUrl(members.get(name)?.value?.connUrl ?? '');
-  const own = [...members.keys()].find((name) => {
+  const names = previous !== null && members.has(previous) ? [] : [...members.keys()];
+  const own = names.find((name) => {
     const address = addressOf(name);
     return address !== undefined && isAt(found, address);
   });
-  if (own !== undefined) return own;
+  const known = own ?? previous;
+  if (known !== null) return known;
   const { port } = found.server.says;
   const host = found.hostName.split('.')[0] ?? found.hostName;
   const candidates = [host, found.hostName, `${host}-${port}`];

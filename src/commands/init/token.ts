@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join, parse, resolve } from 'node:path';
 import { shell } from '../../base/command.ts';
 import type { ConsulConfig } from '../../config/sections/consul.ts';
-import { isAccessDenied } from '../../consul/failure.ts';
+import { isAccessDenied, isTokenUnknown } from '../../consul/failure.ts';
 import { scopeKeys } from '../../consul/keys.ts';
 import { expectWriteAccess } from '../../consul/write-access.ts';
 import { UsageError } from '../failure.ts';
@@ -71,15 +71,12 @@ export async function askForToken(
   }
 }
 
-/** A recursive read is refused only for a token that does not exist. */
+/** With `acl.enable_key_list_policy`, a recursive read is denied to a valid token too, but in other words. */
 async function isUnknown(consul: ConsulConfig, { namespace }: TokenUse, signal: AbortSignal): Promise<boolean> {
   const client = consulClient(consul);
   return client
     .visibleKeys(scopeKeys(namespace, '').leader, signal)
-    .then(
-      () => false,
-      (error: unknown) => isAccessDenied(error),
-    )
+    .then(() => false, isTokenUnknown)
     .finally(() => client.close());
 }
 

@@ -163,11 +163,38 @@ describe('among clusters that the token may not read', () => {
     expect(await configOf(file)).toMatchObject({ scope, name: 'db-one' });
   });
 
+  test('a name that init has guessed without a token gives way to the name of the running member', async () => {
+    await publish('guessed');
+    const file = fileOf('guessed.yml');
+    await scripted(file, ['init', '--yes', '--scope', 'guessed', ...place()]);
+    expect((await configOf(file)).name).not.toBe('db-one');
+    await scripted(file, ['init', '--yes', '--force', '--token-file', '-'], await tokenFor('guessed'));
+    expect((await configOf(file)).name).toBe('db-one');
+  });
+
   test('init does not guess a name if keys of its own cluster are hidden', async () => {
     await publish('partial');
     const file = fileOf('partial.yml');
     const secret = await tokenFor('partial', 'key_prefix "service/partial/members/" { policy = "deny" }');
     expect(await init(file, secret)).toContain('the token may not read all keys below service/partial/');
     expect(existsSync(file)).toBe(false);
+  });
+
+  test('init accepts a token that may not list other keys, and finds its member in the scope that is typed', async () => {
+    const [usual, config] = [consul, { acl: { enable_key_list_policy: true } }];
+    const binary = await findConsul();
+    consul = await startConsul(sandbox, {
+      name: 'strict',
+      consul: binary,
+      current: true,
+      mode: 'dev',
+      acl: true,
+      config,
+    });
+    onTestFinished(() => void (consul = usual));
+    await publish('shop');
+    const file = fileOf('typed.yml');
+    await asked([file], [await tokenFor('shop')]);
+    expect(await configOf(file)).toMatchObject({ scope: 'shop', name: 'db-one' });
   });
 });
