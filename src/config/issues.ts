@@ -44,7 +44,8 @@ export function areHarmless(findings: readonly Finding[]): boolean {
 export function withMissedSlots(document: ConfigDocument, findings: readonly Finding[]): readonly Finding[] {
   const isSlot = (value: unknown): boolean =>
     isMap(value) && (value['plugin'] !== undefined || value['type'] === 'logical' || value['type'] === 'physical');
-  const hasSlot = (value: unknown): boolean => isSlot(value) || (isMap(value) && Object.values(value).some(isSlot));
+  const hasSlot = (value: unknown): boolean =>
+    isSlot(value) || ((isMap(value) || Array.isArray(value)) && Object.values(value).some(hasSlot));
   return findings.map((finding) =>
     (finding.kind === 'unused' || finding.kind === 'unknown_key') && hasSlot(valueAt(document, finding.path))
       ? { ...finding, isMissed: true }

@@ -326,6 +326,7 @@ describe('the key config_status', () => {
     expect(verdictOn('{"ttl":"x","pause":3}')?.issues.map((issue) => issue.path)).toEqual(['ttl', 'pause']);
     expect(verdictOn(`{"a":${'['.repeat(70)}${']'.repeat(70)}}`)?.issues[0]?.message).toContain('64 levels deep');
     expect(verdictOn('{"ttl":40,"slots":{"a":{"type":"x"}}}')?.state).toBe('partial');
+    expect(verdictOn('{"cdc":[{"name":"a","type":"logical"}]}')?.state).toBe('partial');
     expect(verdictOn('{"ttl":50,"slot":{"b":{}}}', read(started(), { config: '\uFEFF{"ttl":40}' }))?.state).toBe(
       'partial',
     );
