@@ -53,7 +53,7 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
 const writingWords: Readonly<Record<Writing, (primary: string) => string>> = {
   free: (primary) => `Clients can still write: ${primary} does not need Consul for that`,
   patroni: (primary) => `Clients can write as long as Patroni keeps ${primary} as the primary`,
-  lease: (primary) => `Clients can write for a few more seconds; then ${primary} stops unless Consul answers`,
+  lease: (primary) => `Clients can still write, but ${primary} stops within seconds unless Consul renews its lease`,
   agreement: (primary) => `Clients can write as long as all other members answer ${primary}`,
   over: (primary) => `Clients cannot write: ${primary} has stopped because its lease expired`,
   primary: (primary) => `Clients can write only while ${primary} itself reaches Consul`,

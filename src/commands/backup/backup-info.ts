@@ -50,7 +50,9 @@ export function backupInfo(options: BackupInfoOptions, terminal: Terminal): Prom
   return withCluster(options, terminal, async ({ keys }) => {
     const needs = backupNeeds(keys);
     if (needs === null)
-      throw new Error('the leader has not published its slots: no slotkeeper agent has been the leader yet');
+      throw new Error(
+        'Consul returned no published slots: no slotkeeper agent has been the leader yet, or the token may not read them',
+      );
     if (keepFrom !== null) {
       terminal.out(olderOf(keepFrom, needs));
       return exitCodes.ok;

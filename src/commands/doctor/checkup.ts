@@ -310,7 +310,8 @@ function agentFindings({ self, consul }: View): readonly Finding[] {
 function sessionFindings({ self, session }: View): readonly Finding[] {
   const finding = { member: self.name, subject: 'Consul session' };
   if (session.kind === 'none') {
-    const fix = 'grant the token the rules that `slotkeeper policy agent` prints, and check consul.checks';
+    const fix =
+      'if permission is denied, grant the token the rules that `slotkeeper policy agent` prints; if a check is named, correct consul.checks';
     return [{ ...finding, state: 'error', found: `cannot be created: ${session.why}`, fix }];
   }
   if (session.clampedFrom !== null) return [];
