@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import process from 'node:process';
 import { defineConfig } from 'vitest/config';
-import { suites, type Suite, wholeInTour } from './test/suites.ts';
+import { suites, type Suite } from './test/suites.ts';
 import { extent } from './test/support/extent.ts';
 import { Interleaving } from './test/support/interleaving.ts';
 
@@ -9,7 +9,9 @@ const cores = availableParallelism();
 /** Tests with real servers often wait, so one more runs than there are cores. Further ones only make time limits expire. */
 const serverWorkers = Math.min(6, cores + 1);
 
-const done = process.env['SLOTKEEPER_AFTER_TOUR'] === undefined ? [] : wholeInTour;
+/** Where Node.js can run TypeScript, it does. Vite translates each module again for every file, into code that runs slower. */
+const isNative = 'typescript' in process.features && process.features.typescript !== false;
+const native = { experimental: { viteModuleRunner: false }, execArgv: ['--import=./test/support/compile-cache.js'] };
 
 function filesOf(suite: Suite): string[] {
   const patterns = extent === 'tour' || extent === 'ci' ? (suite[extent] ?? []) : ['**/*'];
@@ -20,13 +22,14 @@ export default defineConfig({
   test: {
     // processes, not threads: a test that is stopped takes its servers along, and pids differ between workers
     pool: 'forks',
+    ...(isNative ? native : {}),
     sequence: { sequencer: Interleaving },
     projects: Object.entries(suites).map(([name, suite]) => ({
       extends: true,
       test: {
         name,
         include: filesOf(suite),
-        exclude: extent === 'long' || extent === 'release' ? [] : [`test/${suite.folder}/long/**`, ...done],
+        exclude: extent === 'long' || extent === 'release' ? [] : [`test/${suite.folder}/long/**`],
         setupFiles: [
           ...(suite.serverless ? [] : ['test/support/server-setup.ts']),
           // The integration suite tests single adapters, not clusters.

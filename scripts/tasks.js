@@ -119,13 +119,15 @@ const tasks = {
     if (isWholeRun) await build();
     const isCi = isWholeRun && extent === 'ci';
     const linted = isCi ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
-    const onShippedNode = isCi ? await runOnShippedNode(selectionOf([], false).vitest) : [];
+    const demos = isCi ? [await runDemo(process.execPath)] : [];
+    const node = isCi ? await builtForShippedNode() : process.execPath;
+    if (isCi) demos.push(await runDemo(node));
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
     const [checks, tests] = await Promise.all([
-      isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined, linted) : { passed: 0, failed: 0 },
-      runTests(vitest, budgets, { env: isCi ? { SLOTKEEPER_AFTER_TOUR: '1' } : {} }),
+      isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined, linted, node) : { passed: 0, failed: 0 },
+      runTests(vitest, budgets, node),
     ]);
-    const runs = [...onShippedNode, tests];
+    const runs = [...demos, tests];
     const sum = (field) => runs.reduce((total, each) => total + each[field], 0);
     const passed = checks.passed + sum('passed');
     // A test that skips itself lacks a prerequisite.
@@ -292,11 +294,11 @@ const checks = {
 };
 
 /** At the same time: each of them uses one core for the most part. */
-async function check(names = Object.keys(checks), linted = ['.']) {
+async function check(names = Object.keys(checks), linted = ['.'], node = process.execPath) {
   const exitCodes = await Promise.all(
     names.map(async (name) => {
       const [script, ...args] = name === 'lint' ? [...checks.lint, ...linted] : checks[name];
-      const exitCode = await runToEnd(process.execPath, [join('node_modules', script), ...args]);
+      const exitCode = await runToEnd(node, [join('node_modules', script), ...args]);
       say(`check ${name}: ${exitCode === 0 ? 'ok' : 'FAILED'}`);
       return exitCode;
     }),
@@ -305,22 +307,19 @@ async function check(names = Object.keys(checks), linted = ['.']) {
   return { passed, failed: exitCodes.length - passed };
 }
 
-/** The README's two commands, on the Node.js of the packages. */
-async function runOnShippedNode(tour) {
-  const node = await builtForShippedNode();
+async function runDemo(node) {
   const exitCode = await runToEnd(node, ['--import', 'tsx', 'test/demo/main.ts']);
-  const demo = { passed: Number(exitCode === 0), failed: Number(exitCode !== 0), skipped: 0, exitCode };
   if (interruptedBy !== undefined) throw new ChildFailed('demo', 128 + constants.signals[interruptedBy], false);
-  return [demo, await runTests(tour, {}, { node, env: { SLOTKEEPER_TEST_EXTENT: 'tour' } })];
+  return { passed: Number(exitCode === 0), failed: Number(exitCode !== 0), skipped: 0, exitCode };
 }
 
-async function runTests(args, budgets, { node = process.execPath, env = {} } = {}) {
+async function runTests(args, budgets, node) {
   const folder = mkdtempSync(join(tmpdir(), 'slotkeeper-tally-'));
   const tally = join(folder, 'tally.json');
   try {
     const vitest = [join('node_modules', 'vitest', 'vitest.mjs'), 'run', ...args];
     const exitCode = await runToEnd(node, [...vitest, '--reporter=default', '--reporter=./scripts/tally.js'], {
-      env: { ...env, SLOTKEEPER_TALLY: tally, SLOTKEEPER_BUDGETS: JSON.stringify(budgets) },
+      env: { SLOTKEEPER_TALLY: tally, SLOTKEEPER_BUDGETS: JSON.stringify(budgets) },
       passCtrlC: true,
     });
     if (interruptedBy !== undefined) {

@@ -26,13 +26,6 @@ export interface Suite {
 
 const all = ['**/*'];
 
-/** CI runs the tour first, and does not repeat these files of it. Its other files have more seeds or versions in CI. */
-export const wholeInTour: readonly string[] = [
-  'test/unit/**',
-  'test/integration/consul/*',
-  'test/sim/lead/{lease,log,models}.test.ts',
-];
-
 export const suites: Readonly<Record<string, Suite>> = {
   unit: {
     about: 'single modules',

@@ -68,7 +68,7 @@ jobs:
         env:
           CONSUL_BIN: /usr/local/bin/consul
 
-  # The job `ci` on newer versions of Node.js.
+  # The job `ci` tests on the Node.js of the packages. With named suites, the tests run on that of the machine.
   node:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
@@ -76,7 +76,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [22, 24, 26]
+        node: [20, 22, 24, 26]
     container:
       image: node:${{ matrix.node }}-bookworm
       options: *privileged
@@ -84,7 +84,7 @@ jobs:
       - *checkout
       - *trust
       - *micromamba
-      - run: .ci/run
+      - run: .ci/run unit sim integration cluster --ci
 
   # The release check, in parts: a hosted job ends after six hours. The job `ci` has run the checks of types, lint and format.
   long:

@@ -12,21 +12,16 @@ import { suites } from '../suites.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
-async function filesOf({ extent, vitest }: Selection, env = {}): Promise<string[]> {
+async function filesOf({ extent, vitest }: Selection): Promise<string[]> {
   const list = [join(root, 'node_modules/vitest/vitest.mjs'), 'list', '--filesOnly', ...vitest, '--json'];
-  const listed = await run(process.execPath, list, { cwd: root, env: { ...env, SLOTKEEPER_TEST_EXTENT: extent } });
+  const listed = await run(process.execPath, list, { cwd: root, env: { SLOTKEEPER_TEST_EXTENT: extent } });
   return (JSON.parse(listed) as { file: string }[]).map(({ file }) => relative(join(root, 'test'), file));
 }
 
-test('CI leaves out only files that its tour has run', async () => {
-  const [tour, afterTour] = [
-    await filesOf(selectionOf([], false)),
-    await filesOf(selectionOf([], true), { SLOTKEEPER_AFTER_TOUR: '1' }),
-  ];
-  const all = await filesOf(selectionOf([], true));
-  const leftOut = all.filter((file) => !afterTour.includes(file));
-  expect(leftOut).toContain('unit/release-check.test.ts');
-  expect(tour).toEqual(expect.arrayContaining(leftOut));
+test('CI runs every file of the tour', async () => {
+  const tour = await filesOf(selectionOf([], false));
+  expect(tour).toContain('unit/release-check.test.ts');
+  expect(await filesOf(selectionOf([], true))).toEqual(expect.arrayContaining(tour));
 });
 
 test('the release check selects every test file, once', async () => {

@@ -65,7 +65,8 @@ test('a lifeline that hangs at its start is killed, although it has nothing to g
 test('a lifeline of an earlier release, which only answers requests, is neither killed nor reported', () => {
   const { child, changes, runUntil } = silentLifeline();
   runUntil(8_000);
-  expect(String(child.stdin!.read())).toContain('"kind":"guard","number":1');
+  const stdin = child.stdin!;
+  expect(String(stdin.read(stdin.readableLength))).toContain('"kind":"guard","number":1');
   child.stdout!.emit('data', asLine({ kind: 'in_force', number: 1 }));
   runUntil(60_000);
   expect(child.kill).not.toHaveBeenCalled();
