@@ -119,7 +119,7 @@ const tasks = {
     if (isWholeRun) await build();
     const isCi = isWholeRun && extent === 'ci';
     const linted = isCi ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
-    const demos = isCi ? [await runDemo(process.execPath)] : [];
+    const demos = isCi ? [await runDemo(process.execPath, ['--ha=manage'])] : [];
     const node = isCi ? await builtForShippedNode() : process.execPath;
     if (isCi) demos.push(await runDemo(node));
     // At the same time: lint takes minutes of one core. The tests that could mind come last.
@@ -307,8 +307,8 @@ async function check(names = Object.keys(checks), linted = ['.'], node = process
   return { passed, failed: exitCodes.length - passed };
 }
 
-async function runDemo(node) {
-  const exitCode = await runToEnd(node, ['--import', 'tsx', 'test/demo/main.ts']);
+async function runDemo(node, args = []) {
+  const exitCode = await runToEnd(node, ['--import', 'tsx', 'test/demo/main.ts', ...args]);
   if (interruptedBy !== undefined) throw new ChildFailed('demo', 128 + constants.signals[interruptedBy], false);
   return { passed: Number(exitCode === 0), failed: Number(exitCode !== 0), skipped: 0, exitCode };
 }

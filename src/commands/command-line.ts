@@ -204,9 +204,10 @@ export async function runCommandLine(
       'Run a local cluster through a failover (needs a clone of the repository)',
       (y) =>
         jsonOption(y)
+          .option('ha', { choices: ['observe', 'manage'], default: 'observe', describe: 'The mode of the agents' })
           .option('keep', { type: 'boolean', default: false, describe: 'Leave the cluster running at the end' })
           .option('rows-per-second', { type: 'number', default: 200, describe: 'Rows to write per second' })
-          .option('major', { type: 'number', describe: 'PostgreSQL major version (default: detected)' }),
+          .option('major', { type: 'number', describe: 'PostgreSQL major version (default: the newest at hand)' }),
       run(async (options) => (await import('./demo.ts')).demo(options, terminal)),
     )
     .completion('completion', 'Print a completion script for bash or zsh')

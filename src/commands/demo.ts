@@ -7,6 +7,7 @@ import { UsageError } from './failure.ts';
 import type { Terminal } from './terminal/terminal.ts';
 
 export interface DemoOptions {
+  readonly ha: string;
   readonly json: boolean;
   readonly keep: boolean;
   readonly rowsPerSecond: number;
@@ -14,13 +15,16 @@ export interface DemoOptions {
 }
 
 /** `slotkeeper demo`: runs the demonstration of a checkout. Packages lack it, because it needs the test sandbox. */
-export async function demo({ json, keep, rowsPerSecond, major }: DemoOptions, terminal: Terminal): Promise<ExitCode> {
+export async function demo(
+  { ha, json, keep, rowsPerSecond, major }: DemoOptions,
+  terminal: Terminal,
+): Promise<ExitCode> {
   const root = new URL('../../', import.meta.url);
   const script = fileURLToPath(new URL('test/demo/main.ts', root));
   if (!existsSync(script))
     throw new UsageError('the demonstration needs a clone of the repository: run "npm run demo" there');
-  const options = Object.entries({ json, keep, 'rows-per-second': rowsPerSecond, major }).flatMap(([name, value]) =>
-    value === undefined ? [] : [`--${name}=${String(value)}`],
+  const options = Object.entries({ ha, json, keep, 'rows-per-second': rowsPerSecond, major }).flatMap(
+    ([name, value]) => (value === undefined ? [] : [`--${name}=${String(value)}`]),
   );
   // Detached, so that Ctrl-C reaches it only once, through us: a second signal would cut its cleanup short.
   const child = spawn(process.execPath, ['--import', 'tsx', script, ...options], {

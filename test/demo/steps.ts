@@ -46,7 +46,7 @@ export async function startFlow(
 ): Promise<Flow> {
   const servers = standbys.map((name) => cluster.member(name).server);
   const started = await startTimes(servers);
-  screen.say(`declaring the logical slot ${slot} in Consul KV, key ${cluster.keys.config}`);
+  screen.say(`declaring the logical slot ${slot} in Consul KV`);
   const declaredAtMs = performance.now();
   await declare();
   await until('the slot is on the primary', async () => (await cluster.read()).status?.value?.slots.has(slot) === true);

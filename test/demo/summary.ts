@@ -21,6 +21,8 @@ export interface Summary {
   readonly postgres: number;
   readonly standbysRestarted: number;
   readonly lostRows: readonly number[];
+  /** A slot without protection, and the rows that it had not delivered when the primary was killed. */
+  readonly unprotected?: { readonly slot: string; readonly survived: boolean; readonly undelivered: number };
 }
 
 /** The summary in words. */
@@ -36,6 +38,7 @@ export function summaryLines(summary: Summary): readonly string[] {
     switchoverMs,
     postgres,
     standbysRestarted,
+    unprotected,
   } = summary;
   return [
     `rows written and acknowledged   ${rows}`,
@@ -47,7 +50,12 @@ export function summaryLines(summary: Summary): readonly string[] {
     `writes on the new primary       ${seconds(failoverMs)} after the old one was killed`,
     `consumer on the new primary     ${seconds(consumerMs)} after the old one was killed`,
     ...(switchoverMs === null ? [] : [`switchover                      ${seconds(switchoverMs)} without a write`]),
-    lost === 0 ? 'Nothing was lost.' : 'CHANGES WERE LOST.',
+    ...(unprotected?.survived === false
+      ? [
+          `The unprotected slot ${unprotected.slot} is gone, with ${unprotected.undelivered} rows that it had not delivered.`,
+        ]
+      : []),
+    lost === 0 ? 'The protected slot has delivered every row.' : 'CHANGES WERE LOST.',
   ];
 }
 

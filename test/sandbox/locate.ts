@@ -17,6 +17,7 @@ import { canReach, resolveCommand, serverUser } from './server-user.ts';
 
 /** Older ones have no `primary_conninfo` that a reload changes, which the sandbox needs. */
 export const oldestMajor = 13;
+const newestMajor = 19;
 
 /** Fetched where nothing is wanted in particular: every way of following a slot works on it. */
 const majorToFetch = 17;
@@ -24,6 +25,7 @@ const majorToFetch = 17;
 interface Place {
   readonly place: string;
   readonly look: () => Promise<string | undefined>;
+  readonly fetches?: true;
 }
 
 const quiet: Progress = () => undefined;
@@ -74,10 +76,24 @@ async function consulVersion(file: string): Promise<string> {
   return version;
 }
 
+/** The newest major on this machine. One is fetched only if there is none. */
+export async function findNewestPostgres(progress: Progress = quiet): Promise<PostgresBinaries> {
+  for (let major = newestMajor; major >= oldestMajor && !process.env['PG_BIN_DIR']; major -= 1) {
+    const places = postgresPlaces(major, progress).filter(({ fetches }) => fetches === undefined);
+    const found = await postgresAt(places, major).catch(() => null);
+    if (found !== null) return found;
+  }
+  return findPostgres(undefined, progress);
+}
+
 /** `major`: undefined takes any that is there, from 13 on. */
-export async function findPostgres(major: number | undefined, progress: Progress = quiet): Promise<PostgresBinaries> {
+export function findPostgres(major: number | undefined, progress: Progress = quiet): Promise<PostgresBinaries> {
+  return postgresAt(postgresPlaces(major, progress), major);
+}
+
+async function postgresAt(places: readonly Place[], major: number | undefined): Promise<PostgresBinaries> {
   const attempts: Attempt[] = [];
-  for (const { place, look } of postgresPlaces(major, progress)) {
+  for (const { place, look } of places) {
     try {
       const folder = await look();
       if (folder === undefined) {
@@ -125,10 +141,14 @@ function postgresPlaces(major: number | undefined, progress: Progress): Place[] 
       ? []
       : [
           { place: 'conda-forge, cached', look: () => cachedPostgresFromConda(major ?? majorToFetch) },
-          { place: "Debian's packages", look: () => installPostgres(major, progress) },
-          { place: 'conda-forge', look: () => fetchPostgresFromConda(major ?? majorToFetch, progress) },
+          { place: "Debian's packages", look: () => installPostgres(major, progress), fetches: true as const },
+          {
+            place: 'conda-forge',
+            look: () => fetchPostgresFromConda(major ?? majorToFetch, progress),
+            fetches: true as const,
+          },
         ]),
-    { place: 'npm', look: () => fetchPostgres(major ?? majorToFetch, progress) },
+    { place: 'npm', look: () => fetchPostgres(major ?? majorToFetch, progress), fetches: true },
   ];
 }
 
