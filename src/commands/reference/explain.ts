@@ -56,7 +56,7 @@ export function explain({ code, json, markdown }: ExplainOptions, terminal: Term
     return exitCodes.ok;
   }
   for (const entry of found) {
-    const { code: one, means, byItself, over } = entry;
+    const { code: one, means, byItself, over, details = [] } = entry;
     const actions = actionsOf(entry).map(wordsOf);
     const parts: readonly (readonly [mark: string, text: string | undefined])[] = [
       [`${one}: `, means],
@@ -64,6 +64,7 @@ export function explain({ code, json, markdown }: ExplainOptions, terminal: Term
       ...(actions.length === 0 ? ['Nothing.'] : actions).map((action) => ['  Action:        ', action] as const),
       ['  Risk:          ', riskSentenceOf(entry) ?? undefined],
       ['  Resolved when: ', over],
+      ...details.map((detail) => ['  Detail:        ', detail] as const),
     ];
     for (const [mark, text] of parts)
       if (text !== undefined) for (const line of adviceLines(mark, text, terminal)) terminal.out(line);

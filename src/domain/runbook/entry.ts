@@ -29,6 +29,8 @@ export interface Entry {
   readonly inShort?: Advice;
   /** How to see that it is over, if `slotkeeper doctor` does not show it. */
   readonly over?: string;
+  /** Thresholds, limits and rare cases. They are shown last, so that they do not stand before the action. */
+  readonly details?: readonly string[];
 }
 
 const modeWords: Readonly<Record<Ha, string>> = {

@@ -177,6 +177,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   },
   too_much_wal: {
     means: 'The slot would retain more WAL here than `max_slot_wal_keep_size` allows, and be invalidated immediately.',
+    byItself: 'An existing copy that retains more than the limit, and more than the original, is advanced again.',
     toDo: 'Raise `max_slot_wal_keep_size` on this standby, or start the consumer.',
   },
   no_session_for_turn: {

@@ -23,6 +23,10 @@ export const situationEntries = {
       'A copy that had not ended starts again. The report ends when the agent sees the new slot, which it can miss for a small table, or after 24 hours.',
     toDo: hint`${example.recreateSlot()}. It prints a statement for the subscriber that empties a stuck table and has it copied again. Then confirm, to end the report. Save any rows that come from elsewhere first, and drop foreign keys to the table until it is copied. If the statement finds the replication origin in use, repeat it. Never create this slot yourself.`,
     over: 'On the subscriber, `pg_subscription_rel` has the state `r` for every table.',
+    details: [
+      'A loss during the copy is a WARNING, because the copy may just have ended. A later loss or an invalidation is CRITICAL. Neither delays a switchover, and `slotkeeper slots --history` records the loss.',
+      'The subscription would use a slot that you created under this name, and miss changes without an error.',
+    ],
   },
   known_fault: {
     means:

@@ -27,6 +27,13 @@ export const slotProblems = {
       'The slot stays protected for `failover_slots.removal_grace`. Then the standbys drop their copies, and the primary drops the slot if slotkeeper created it. Such a slot is dropped earlier if it is logical, unused and has no undelivered changes.',
     toDo: (_, slot: string = '<slot>') =>
       hint`to keep it, declare it again with \`slotkeeper edit-config\` or its slot key; to remove it now, ${step.removeSlot(slot)}`,
+    details: [
+      'A logical slot that slotkeeper created is dropped at the deadline, or from 25 seconds on if it is unused and has no undelivered changes. That check needs PostgreSQL 12, `test_decoding` and one free slot; without them the full period applies.',
+      'A physical slot that slotkeeper created for a declaration is dropped at the deadline, when it is unused.',
+      'Any other slot stays on the primary. The standbys drop their copies at the deadline, unless `failover_slots.synchronize_slot_names` selects it.',
+      'An undeclared slot that is newly named in `ignore_slots` loses its protection immediately.',
+      "The deadline survives agent restarts and failovers, and is measured by the leader's wall clock. No grace period ends during a pause, or while the key `config` is invalid or missing.",
+    ],
   },
   slot_conflict: {
     means:
@@ -71,6 +78,15 @@ export const slotProblems = {
     },
     also: 'The consumer of an existing slot then needs a new snapshot.',
     over: slotsSayReady,
+    details: [
+      "From PostgreSQL 18 on, the primary's agent lists the publications of each database with a `pgoutput` slot every 5 seconds while WAL is written. Above 10 databases the interval grows by 0.5 seconds for each, up to a minute.",
+      "The gap is recorded whether or not a published table changed. If the replacement of a dropped publication has another name, declare it in the slot's `publications`.",
+      'A publication that did not exist before causes a gap only if a connected consumer advanced meanwhile. So create it before you add it to the declaration of a slot in use. No gap is recorded if you change `publications` to one that existed all along.',
+      'If the agent restarts or the primary changes while the publication is missing, the problem is reported again. The gap then has an unknown start, and is recorded only if a connected consumer advances after that.',
+      'Not detected: a publication that is dropped and recreated between two checks, or while the agent is down.',
+      'Not detected: the dropped publication of a slot without `publications`, if the database has another one.',
+      'Not detected: a table that is removed from a publication, or a change of its filters.',
+    ],
   },
   slot_predates_publication: {
     means:
@@ -78,6 +94,12 @@ export const slotProblems = {
     toDo: (_, slot: string = '<slot>', database: string = '<database>') =>
       hint`stop its consumer, and ${step.skipChanges(slot, database)}; then take a new snapshot of the consumer's tables`,
     also: 'First check that the consumer uses that publication. To prevent this, declare slots with `publications`.',
+    details: [
+      "To find this, the agent decodes a temporary copy of an unused slot, which needs PostgreSQL 12 and two free slots. It connects to the slot's database every 5 to 60 seconds, and not while the server is idle.",
+      "To protect the primary's disk, it decodes at most 32 MB of unconfirmed WAL, and nothing if `restart_lsn` is more than 64 MB behind. Without the right to set `temp_file_limit` (a superuser, or `GRANT SET ON PARAMETER`), it decodes only 256 kB. A change beyond those limits is not found.",
+      'PostgreSQL does not record which publications a consumer asks for. Before PostgreSQL 18, a slot without `publications` is therefore compared with the publication of its own name. If there is none, it is reported only if it is older than every publication of its database.',
+      'Not detected: a consumer that needs a newer publication of another name, while the database also has an older one. To have such a slot checked, declare it with its `publications`. It keeps its position.',
+    ],
   },
   slot_waits_for_transaction: {
     means:
@@ -145,6 +167,12 @@ export const slotProblems = {
     },
     also: 'Stop a consumer that is no longer needed, and the hint says how to remove its slot. `max_slot_wal_keep_size` protects the disk at the cost of the slot.',
     over: 'The warning disappears from `slotkeeper status` when the slot retains half as much.',
+    details: [
+      'On the primary it is a warning from 2 GiB, from three quarters of `max_slot_wal_keep_size`, or from half as much as is free in `pg_wal`. If the disk will be full within an hour, it is a warning from a tenth of the free space, and an error from as much as is free.',
+      "On a standby it is a warning from 2 GiB more than the primary's slot retains, or from twice as much as is free.",
+      'Nothing below 64 MiB is reported. The free space is ignored while `max_slot_wal_keep_size` would be reached first. On the primary, the WAL that a failover skipped is left out. The estimate uses the last five minutes.',
+      'If the problem returns within two minutes, it stays until the slot has kept up for two minutes.',
+    ],
   },
   restart_impossible: {
     means:
@@ -171,6 +199,12 @@ export const slotProblems = {
     },
     inShort: hint`let its consumer read a new change, or ${step.allowRestart(false)}`,
     over: slotsSayReady,
+    details: [
+      'If a restart is allowed, a copy that stays unusable is replaced by a file copy once its consumer has been idle for 10 seconds. That covers a copy that needs older WAL or catalog rows than the standby has, a slot that is older than the template, and a native synchronization without progress.',
+      'An invalidated copy, or one that lacks its WAL, is replaced at once. From PostgreSQL 16 on, that waits 10 seconds if it needs a file copy.',
+      '`failover_slots.restart: never` also prevents turning `hot_standby_feedback` off and on (see `link_protects_less`). Both steps wait during a pause.',
+      'A second file copy of the same slot waits 10 seconds, and each further one four times as long, up to an hour.',
+    ],
   },
   consumer_on_standby: {
     means:
@@ -202,10 +236,18 @@ export const slotProblems = {
       synchronized: ['For one that PostgreSQL has synchronized', ({ member }) => step.synchronizeSlots(member)],
     },
     also: 'Declare a physical slot that every member should have: the agents then keep it current.',
+    details: [
+      'A rewind or a new base backup removes all slots of a server. A former primary that rejoins without either keeps them, and a promoted standby keeps its own, except for the template.',
+      "A protected logical slot becomes the standby's copy, or is replaced by one. Any other logical slot is dropped on a standby. It is reported instead if `ignore_slots` or `drop_extra_slots: false` keeps it, or if it is the last copy of a lost slot.",
+      "A physical slot is a member's if it has the member's name, or if the member's `primary_slot_name` names it. If that member leads or streams elsewhere, the slot on a standby follows it. It is recreated if it holds an xmin, even if you created it, unless `drop_extra_slots` is off. On the primary, a slot that you created is reported instead.",
+      "A physical slot that is declared for another client follows the primary's slot. It is recreated without its xmin once the client streams from the primary.",
+      'Any other physical slot is reported on a standby if it holds an xmin, or has not moved 30 seconds after the promotion. On the primary, both must be true. Beside Patroni, physical slots are only reported.',
+      'A table synchronization slot is reported when it has had no connection for 30 seconds.',
+    ],
   },
   idle_slot_wal: {
     means:
-      'An unused physical slot retains WAL and can fill the disk. It is reported from 2 GiB, or from 64 MiB if its member cannot stream or the disk is nearly full.',
+      'An unused physical slot retains WAL and can fill the disk. It is reported from 2 GiB, or from 64 MiB if its member cannot stream or it retains twice the free space.',
     cases: {
       away: [
         'If its standby is away',
@@ -362,6 +404,9 @@ export const slotProblems = {
     toDo: (_, wayOn: Advice = example.limitGateGrace()) => hint`start those standbys, or ${wayOn}`,
     also: 'The hint has the command that fits the configuration.',
     over: "The slots' lag in `slotkeeper slots` decreases.",
+    details: [
+      'A `synchronized_standby_slots` or `pg_failover_slots.standby_slot_names` that you keep yourself is reported too, when it names a slot that has been missing, invalidated or unused for 10 seconds.',
+    ],
   },
   gate_name_unknown: {
     means: '`failover_slots.standby_slot_names` contains a name that is neither a live member nor a physical slot.',

@@ -57,6 +57,12 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     means: 'The consumer of this slot cannot receive the changes from the position in the message onward.',
     toDo: afterLoss(),
     over: '`slotkeeper slots` no longer shows the slot as lost.',
+    details: [
+      'A change made after a snapshot but before the slot exists reaches neither, hence the order. A change made between the new slot and the snapshot is in both, so the consumer must tolerate duplicates.',
+      'A subscription does not tolerate them. Set its `slot_name` to `NONE`, drop it, empty its tables, and create it again on the new slot with `create_slot = false`.',
+      'The command applies to this one loss, and the new slot does not have `two_phase` set. `failover_slots.recreate_lost: true` recreates every lost declared slot, now and in the future. Their consumers then continue past the gap without an error.',
+      'A loss is reported while the slot is declared or remains invalidated on the primary, and otherwise for 24 hours. Dropping a declared slot is a new loss. The gap stays in `slotkeeper slots --history`.',
+    ],
   },
   far_behind: {
     means:
@@ -74,6 +80,13 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
       'The subscription drops the slot when the table has caught up. From PostgreSQL 16 on, standbys copy it if their template slot is older. No server is restarted for it.',
     toDo: "Postpone a switchover until the slot is gone. If it stays, look for errors in the subscriber's log.",
     inShort: 'let the subscription finish before a switchover',
+    details: [
+      'While the table is being copied, the health stays OK, and a switchover proceeds. That applies only while `pg_stat_activity` on the primary shows the worker in the transaction of the copy.',
+      'From then on the slot is needed, also while the worker waits for its turn to catch up. With `track_activities = off`, every such slot is taken to be needed.',
+      'A needed slot that is not ready on the next primary is a WARNING after 30 seconds. A switchover waits for it, unless you pass `--unready-slots`. These slots do not affect an election.',
+      "The slot has no copy on PostgreSQL 15 and older, with `method: file_copy` or `drop_extra_slots: false`, or during a pause. Nor has it one if it is older than the template, as it can be for a cluster's first subscription: declare that subscription's slot first.",
+      'Standbys drop such slots when the primary no longer has them, also those of a former primary, because they block VACUUM. A standby cluster neither follows nor reports those of the remote primary.',
+    ],
   },
   excluded: {
     means:
@@ -131,6 +144,9 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
       'The copy begins before the slot on the primary did. It is left from an earlier slot with the same name, or this standby has not replayed the creation of the slot yet. It could deliver older changes, or need WAL and catalog rows that are gone.',
     byItself: 'The copy is advanced as far as this standby has replayed, and replaced if that is not enough.',
     toDo: hint`If replay is paused, ${example.resumeReplay()}. ${allowRestart}`,
+    details: [
+      'The leader tells a recreated slot from its predecessor by its directory in `pg_replslot`. It cannot do that without access to the data directory, or while it follows another site. It then misses a slot that is recreated between two polls, unless the plugin differs or the old slot was invalidated. Before PostgreSQL 18 it then cannot read `two_phase_at` either.',
+    ],
   },
   two_phase_at_differs: {
     means:
@@ -138,6 +154,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     byItself:
       'This resolves when such transactions have ended and the consumer has advanced. If a restart is allowed, the agent replaces the copy after 10 seconds if it finds such a transaction or the consumer is idle. Otherwise it waits until the restart position has not moved for 5 minutes.',
     toDo: hint`Finish old transactions in \`pg_prepared_xacts\` on the primary and start the consumer, or ${example.allowRestart()}.`,
+    details: ['The agent searches the WAL for such a transaction only if the slot spans at most 1 MiB.'],
   },
   drill_failed: {
     means:
@@ -185,6 +202,10 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     byItself: 'slotkeeper does not change a list that it has not set. Elections prefer another standby.',
     toDo: 'Remove the name from the setting in the message, on this standby, and reload the server. Or set `failover_slots.standby_slot_names`, so that slotkeeper keeps the list on every member.',
     inShort: 'remove the name from that setting there',
+    details: [
+      "It is also reported if the list names the standby's own slot, which has the member's name.",
+      '`promotion_guard: require` excludes no standby for this reason, and the history records no gap.',
+    ],
   },
   not_here: {
     means: 'The slot is not on this standby yet. The rest of the message says what it waits for.',
@@ -303,12 +324,21 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
     byItself:
       'Member slots and declared physical slots are replaced, unless the cluster is paused or `ignore_slots` covers them.',
     toDo: hint`Recreate any other slot yourself. Except beside Patroni, you can instead ${example.declarePhysicalSlots()}.`,
+    details: [
+      '`max_slot_wal_keep_size` and `idle_replication_slot_timeout` also invalidate physical slots. The logical slots on every standby below such a slot are not ready.',
+      "Slots are replaced on the primary and on standbys; that of an absent member, when it returns. Members' slots are replaced only with `ha: manage`, or if they are declared.",
+      'A standby that streams through the slot is disconnected, and reconnects within `wal_retrieve_retry_interval`. Drops on the primary appear in `slotkeeper history`. If WAL was removed, see `wal_removed`.',
+    ],
   },
   link_protects_less: {
-    means: 'A server between this standby and the primary protects fewer catalog rows than the slot needs.',
+    means:
+      'The copy needs older catalog rows than a physical slot between this standby and the primary retains, so VACUUM may have removed them.',
     byItself:
       'The agent advances the copy again. If that is not enough and the consumer is idle, it replaces the copy, or turns `hot_standby_feedback` off and on again.',
     toDo: allowRestart,
+    details: [
+      'The feedback is turned off after 10 seconds, at most every ten minutes, and only where restarts are allowed. Queries on the standby are briefly unprotected from VACUUM.',
+    ],
   },
   circular_replication: {
     means: 'These standbys stream from each other, and none from the primary.',

@@ -122,12 +122,13 @@ function outsideCommands(words: string): string {
 
 /** The other parts of an entry, one point a line. */
 function pointsOf(entry: Entry): readonly string[] {
-  const { byItself, over } = entry;
+  const { byItself, over, details = [] } = entry;
   const risk = riskSentenceOf(entry);
   return [
     ...(byItself === undefined ? [] : [`- Automatic: ${byItself}`]),
     ...actionsOf(entry).map((action) => `- Action: ${outsideCommands(wordsOf(action))}`),
     ...(risk === null ? [] : [`- Risk: ${risk}`]),
     ...(over === undefined ? [] : [`- Resolved when: ${over}`]),
+    ...details.map((detail) => `- Detail: ${detail}`),
   ];
 }

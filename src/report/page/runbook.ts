@@ -14,12 +14,13 @@ export function codeButton(code: string | null): Html | null {
 export function entryOn(code: string): Html | null {
   const entry = entryOf(code);
   if (entry === null) return null;
-  const { means, byItself, over } = entry;
+  const { means, byItself, over, details = [] } = entry;
   const points = [
     ['Automatic', byItself],
     ...actionsOf(entry).map((action) => ['Action', wordsOf(action)] as const),
     ['Risk', riskSentenceOf(entry) ?? undefined],
     ['Resolved when', over],
+    ...details.map((detail) => ['Detail', detail] as const),
   ] as const;
   return html`<p>${prose(means)}</p>
     <dl>

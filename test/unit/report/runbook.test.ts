@@ -40,9 +40,9 @@ test.each([
 
 test('every entry is short: sentences of at most 35 words', () => {
   const textsOf = (entry: Entry): readonly string[] =>
-    [entry.means, entry.byItself, ...actionsOf(entry), riskSentenceOf(entry), entry.inShort, entry.over].map((text) =>
-      wordsOf(text ?? ''),
-    );
+    [entry.means, entry.byItself, ...actionsOf(entry), riskSentenceOf(entry), entry.inShort, entry.over]
+      .concat(entry.details)
+      .map((text) => wordsOf(text ?? ''));
   const long = runbookCodes.flatMap((code) =>
     textsOf(entryOf(code)!).flatMap((text) =>
       text
@@ -74,6 +74,11 @@ test('explain says what a code means and what to do, in words and for programs',
     ...{ code: 'lease_short', means: 'The lease must be renewed first.' },
     ...{ by_itself: null, to_do: null, risk: null, over: null },
   });
+});
+
+test('the details of an entry follow its action, in explain, the document and the page', () => {
+  for (const text of [said('slot_retiring').text, runbookDocument(), runbookPage()])
+    expect(text).toMatch(/To keep it, declare it.*Detail.*The deadline survives/s);
 });
 
 test('explain accepts the subjects that status shows', () => {
