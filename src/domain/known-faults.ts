@@ -18,7 +18,7 @@ export interface KnownFault {
   readonly warns: 'copies' | 'native' | 'none';
 }
 
-/** From PostgreSQL's release notes, except where noted. `docs/install.md` has the same table. */
+/** From PostgreSQL's release notes, except where noted. `docs/versions.md` has the same table. */
 export const knownFaults = {
   catalogXminTooNew: {
     effect: 'advancing a slot can release catalog rows that it still needs, so that a ready copy cannot be decoded',

@@ -62,9 +62,9 @@ export async function makeByHand(cluster: ClusterUnderTest): Promise<string> {
   return passfile;
 }
 
-/** The indented commands in a section of `docs/switchover-and-failover.md`, with the real address of node2. */
+/** The indented commands in a section of `docs/failover.md`, with the real address of node2. */
 export async function commandsOfPage(heading: string, node2: PostgresServer): Promise<string> {
-  const page = await readFile(new URL('../../docs/switchover-and-failover.md', import.meta.url), 'utf8');
+  const page = await readFile(new URL('../../docs/failover.md', import.meta.url), 'utf8');
   const section = page.split(/^#+ /m).find((text) => text.startsWith(heading)) ?? '';
   const lines = section.split('\n').filter((line) => line.startsWith('       '));
   if (lines.length === 0) throw new Error(`the page has no commands under "${heading}"`);

@@ -58,6 +58,18 @@ test('the packaged manual has the settings reference and the changelog, and all 
   expect(brokenLinksBelow(folder), 'packages have no source files: name them in backticks, without a link').toEqual([]);
 });
 
+test('each page of the first steps links to the next, and together they stay short', () => {
+  const path = [...textOf('docs/README.md').matchAll(/^\d\. \[.+?\]\((.+?)\)/gm)].map(([, to = '']) =>
+    join('docs', to),
+  );
+  const steps = path.map((page) => /^(.*)^Next: \[[^\]]+\]\((.+?)\)\.$/ms.exec(textOf(page)) ?? []);
+  const next = steps.map(([, , to = ''], at) => join(path[at] ?? '', '..', to));
+  expect(next).toEqual([...path.slice(1), 'docs/README.md']);
+  const words = steps.flatMap(([, text = '']) => text.match(/\S*\w\S*/g) ?? []);
+  expect(words.length).toBeGreaterThan(3_000);
+  expect(words.length).toBeLessThan(4_400);
+});
+
 test('each document is typed from by test:docs, or says there why not', () => {
   const documents = pages.filter((page) => page === 'README.md' || page.startsWith('docs/'));
   expect([...played, ...Object.keys(notPlayed)].sort()).toEqual(documents.sort());

@@ -91,7 +91,7 @@ describe.each(isCiSelection ? [15] : [15, 18])('the first day beside Patroni on 
     const alpha = cluster().member('alpha');
     await alpha.server.query('create database shop');
     await alpha.server.withClient((client) => client.query('create publication orders'), 'shop');
-    const [put = ''] = await commandsOfPage('observe-a-cluster.md', /^consul kv put/);
+    const [put = ''] = await commandsOfPage('slots.md', /^consul kv put/);
     await operator.type(alpha, put, tokens.agent);
     if (major < 16) {
       // Such a copy restarts Patroni's standby, which needs the operator's permission.

@@ -77,7 +77,7 @@ describe.each(oneInCi('last', [15, 18]))('the first day with ha: observe on Post
 
   test('consul kv declares a slot, and Consul has the answer to each edit', async () => {
     const alpha = cluster().member('alpha');
-    const [put = '', get = ''] = await commandsOfPage('observe-a-cluster.md', /^consul kv (?:put|get)/);
+    const [put = '', get = ''] = await commandsOfPage('slots.md', /^consul kv (?:put|get)/);
     const answer = async () => JSON.parse(await operator.type(alpha, get, tokens.reader)) as unknown;
     const untilJudged = (state: string) =>
       expect.poll(answer, waiting).toMatchObject({ keys: { 'config/slots/orders': { state } } });

@@ -33,7 +33,7 @@ test('the manual leads from observe to manage without a restart, and a rolling r
   const before = await starts();
 
   const [share = '', pause = '', resume = '', restart = ''] = await commandsOfPage(
-    'observe-a-cluster.md',
+    'observe-to-manage.md',
     /^slotkeeper (?:edit-config|pause|resume|restart)/,
   );
   await operator.type(

@@ -21,7 +21,7 @@ export function hasAutoctl(binDir: string): boolean {
   return autoctl !== undefined && existsSync(join(dirname(binDir), 'lib', 'pgautofailover.so'));
 }
 
-/** Gives servers that stream already to pg_auto_failover, with a monitor, and follows docs/observe-a-cluster.md up to the agents. */
+/** Gives servers that stream already to pg_auto_failover, with a monitor, and follows docs/other-failover-tools.md up to the agents. */
 export async function startAutoctl(sandbox: Sandbox, members: readonly SandboxMember[]): Promise<Tools> {
   const [first] = members;
   if (first === undefined) throw new Error('a cluster has members');

@@ -4,7 +4,10 @@
 export const played = [
   'README.md',
   'docs/install.md',
+  'docs/install-options.md',
   'docs/slots.md',
+  'docs/alerts.md',
+  'docs/slot-reference.md',
   'docs/commands.md',
   'docs/configuration.md',
   'docs/monitoring.md',
@@ -16,6 +19,10 @@ export const played = [
 
 export const notPlayed: Readonly<Record<string, string>> = {
   'docs/observe-a-cluster.md': 'it begins without agents: test/suites/firstday/observe.test.ts',
+  'docs/failover.md': 'the primary stays up: test/cluster/manual-failover.test.ts',
+  'docs/observe-to-manage.md': 'the other pages need ha: observe: test/suites/firstday/to-manage.test.ts',
+  'docs/other-failover-tools.md': 'there is no other tool: test/suites/adoption',
+  'docs/versions.md': 'it only names commands',
   'docs/beside-patroni.md': 'there is no Patroni: test/suites/patroni/beside.test.ts',
   'docs/instead-of-patroni.md': 'there is no Patroni: test/suites/adoption/patroni.test.ts',
   'docs/differences-from-patroni.md': 'there is no Patroni: test/suites/patroni/configuration.test.ts',

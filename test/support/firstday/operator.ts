@@ -68,7 +68,7 @@ export class Operator {
   async createTokens(member: SandboxMember): Promise<Tokens> {
     const printed: string[] = [];
     const pattern = /^(?:slotkeeper policy|consul acl token create)/;
-    for (const command of await commandsOfPage('security.md', pattern))
+    for (const command of await commandsOfPage('observe-a-cluster.md', pattern))
       printed.push(await this.type(member, command, this.#cluster.consul.token));
     const [agent = '', reader = ''] = [...printed.join('').matchAll(/SecretID: +(\S+)/g)].map(([, secret]) => secret);
     return { agent, reader };
@@ -76,7 +76,7 @@ export class Operator {
 
   /** The checks that the manual's `consul watch` shows. */
   async watch(member: SandboxMember, token: string): Promise<readonly ServiceCheck[]> {
-    const [command = ''] = await commandsOfPage('observe-a-cluster.md', /^consul watch/);
+    const [command = ''] = await commandsOfPage('alerts.md', /^consul watch/);
     const checks = JSON.parse(await this.type(member, command, token)) as readonly ServiceCheck[];
     // Beside Patroni the service also has a role check.
     return checks.filter(({ CheckID }) => CheckID.endsWith(':slots'));

@@ -80,7 +80,7 @@ test('a fault of native synchronization is reported only where that is used', ()
 });
 
 test('the manual lists each fault with its releases', () => {
-  const rows = readFileSync(new URL('../../../docs/install.md', import.meta.url), 'utf8').split('\n');
+  const rows = readFileSync(new URL('../../../docs/versions.md', import.meta.url), 'utf8').split('\n');
   for (const { effect, fixedIn } of Object.values(knownFaults))
     expect(rows.find((row) => row.includes(effect.slice(1)))).toContain(`| ${fixedIn.map(versionText).join(', ')} `);
 });

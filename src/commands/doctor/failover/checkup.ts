@@ -18,7 +18,7 @@ import { otherClientFindings, slotFindings } from './slots.ts';
 const conninfoSince = 12;
 
 /**
- * The prerequisites of the failover in `docs/switchover-and-failover.md`, with `ha: observe`. Where there is no manual failover,
+ * The prerequisites of the failover in `docs/failover.md`, with `ha: observe`. Where there is no manual failover,
  * only the WAL senders are checked. Never rejects.
  */
 export async function failoverFindings(
