@@ -5,7 +5,7 @@ import { agentFileOf, configFileArgument } from './arguments/default-file.ts';
 import { jsonOption } from './arguments/display-options.ts';
 import { exitCodes, type ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
-import { asksForOverview, withGroupedCommands } from './help.ts';
+import { asksForOverview, onlyIn, withGroupedCommands } from './help.ts';
 import { withLookCommands } from './look-commands.ts';
 import { withOperatorCommands } from './operator-commands.ts';
 import { fromPatronictl } from './arguments/patronictl-words.ts';
@@ -38,7 +38,10 @@ export async function runCommandLine(
   const withLook = withLookCommands(withSetup, run, terminal);
   const program = withConsumerCommands(withOperatorCommands(withLook, run, terminal), run, terminal)
     .scriptName('slotkeeper')
-    .usage('$0 <command>\n\nKeeps PostgreSQL logical replication slots usable across failovers, on Consul.')
+    .usage(
+      '$0 <command>\n\nKeeps PostgreSQL logical replication slots usable across failovers, on Consul.\n\n' +
+        'A mark such as [manage] lists the modes (the setting ha) that a command serves. Other commands serve all three: observe (the default), beside and manage.',
+    )
     .command(
       'agent [config]',
       'Run the agent beside a PostgreSQL server, until SIGTERM or SIGINT',
@@ -61,7 +64,7 @@ export async function runCommandLine(
     )
     .command(
       'promote [config]',
-      'Promote the local standby so that no consumer misses a change (ha: observe or beside)',
+      onlyIn(['observe', 'beside'], 'Promote the local standby so that no consumer misses a change'),
       (y) =>
         configArgument(y)
           .option('beyond', { type: 'string', requiresArg: true, describe: 'Skip the WAL at least past this position' })
@@ -69,7 +72,7 @@ export async function runCommandLine(
           .option('prepare', {
             type: 'boolean',
             default: false,
-            describe: 'Only block writes and skip WAL; the caller promotes',
+            describe: 'Only block writes and skip WAL; the caller promotes. Required beside Patroni',
           })
           .example('$0 promote', 'Instead of pg_ctl promote'),
       run(async ({ config, ha, beyond, force, prepare }) =>
@@ -147,7 +150,7 @@ export async function runCommandLine(
     )
     .command(
       'ready [config]',
-      "For Patroni's pre_promote: exit with status 1 while another standby would lose fewer slots",
+      onlyIn(['beside'], "For Patroni's pre_promote: exit with status 1 while another standby would lose fewer slots"),
       (y) =>
         configArgument(y).example(
           "pre_promote: sh -c 'slotkeeper ready; test $? -ne 1'",

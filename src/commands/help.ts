@@ -1,3 +1,5 @@
+import type { Ha } from '../domain/ha.ts';
+
 /** The commands by purpose, in the order of `slotkeeper --help`. */
 const groups: Readonly<Record<string, readonly string[]>> = {
   'Set up and run': ['init', 'doctor', 'agent', 'policy', 'demo'],
@@ -9,6 +11,11 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   'Reach a server': ['dsn', 'query', 'connect'],
   Reference: ['explain', 'settings', 'metrics', 'completion'],
 };
+
+/** The description of a command that does not serve every mode. The mark comes first, so that wrapping cannot split it. */
+export function onlyIn(modes: readonly Ha[], description: string): string {
+  return `[${modes.join(', ')}] ${description}`;
+}
 
 /** Whether the command line asks for the list of commands. */
 export function asksForOverview(words: readonly string[]): boolean {

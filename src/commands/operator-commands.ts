@@ -3,6 +3,7 @@ import { accessOf, accessOptions, placeOptions } from './arguments/access-argume
 import { agentFileOf, configFileArgument } from './arguments/default-file.ts';
 import type { ExitCode } from './exit-code.ts';
 import { UsageError } from './failure.ts';
+import { onlyIn } from './help.ts';
 import { roleWords } from './members/members.ts';
 import type { Terminal } from './terminal/terminal.ts';
 
@@ -14,7 +15,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
   return program
     .command(
       'switchover [cluster]',
-      'Hand over to another member gracefully, now or at a scheduled time',
+      onlyIn(['manage'], 'Hand over to another member gracefully, now or at a scheduled time'),
       (y) =>
         handoverOptions(accessOptions(y))
           .option('leader', {
@@ -42,7 +43,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'failover [cluster]',
-      'Promote a candidate, even if there is no leader or the cluster is paused',
+      onlyIn(['manage'], 'Promote a candidate, even if there is no leader or the cluster is paused'),
       (y) =>
         handoverOptions(accessOptions(y))
           .option('primary-stopped', {
@@ -61,7 +62,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'promote-cluster [cluster]',
-      'Promote a standby cluster to an independent cluster',
+      onlyIn(['manage'], 'Promote a standby cluster to an independent cluster'),
       (y) =>
         accessOptions(y)
           .option('force', forceOption)
@@ -79,7 +80,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'demote-cluster [cluster]',
-      'Convert the cluster to a standby cluster of another one',
+      onlyIn(['manage'], 'Convert the cluster to a standby cluster of another one'),
       (y) =>
         accessOptions(y)
           .option('host', { type: 'string', requiresArg: true, describe: "Host of the other cluster's primary" })
@@ -112,7 +113,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'restart [cluster] [members..]',
-      'Restart PostgreSQL on members, now or at a scheduled time',
+      onlyIn(['manage'], 'Restart PostgreSQL on members, now or at a scheduled time'),
       (y) =>
         memberOptions(accessOptions(y))
           .option('any', { type: 'boolean', default: false, describe: 'Restart only one of the matching members' })
@@ -164,7 +165,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'reinit [cluster] [members..]',
-      'Delete the data of standbys and clone it again',
+      onlyIn(['manage'], 'Delete the data of standbys and clone it again'),
       (y) =>
         membersArgument(accessOptions(y))
           .option('from-leader', { type: 'boolean', default: false, describe: 'Clone from the leader' })
@@ -199,7 +200,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'flush <what..>',
-      'Cancel a pending action: [cluster] [members..] restart, or [cluster] switchover',
+      onlyIn(['manage'], 'Cancel a pending action: [cluster] [members..] restart, or [cluster] switchover'),
       (y) =>
         roleOptions(placeOptions(y).alias('config', 'c'))
           .positional('what', {
@@ -218,7 +219,7 @@ export function withOperatorCommands<T>(program: Argv<T>, run: Run, terminal: Te
     )
     .command(
       'upgrade [config]',
-      'Upgrade the leader to a newer PostgreSQL major version, keeping every logical slot',
+      onlyIn(['manage'], 'Upgrade the leader to a newer PostgreSQL major version, keeping every logical slot'),
       (y) =>
         upgradeOptions(y)
           .example('$0 upgrade --to 18 --dry-run', 'Check the prerequisites; changes nothing')

@@ -10,6 +10,17 @@ describe('--help', () => {
     expect(namesIn(all)).toEqual(namesIn(await printedBy(['--debug', '--help'], 80)));
   });
 
+  it('marks the commands that serve only some modes', async () => {
+    const marks = (await printedBy(['--help'], 80)).matchAll(/^ {2}slotkeeper ([a-z-]+).*? {2}\[([a-z, ]+)\]/gm);
+    const managing = 'switchover failover promote-cluster demote-cluster restart reinit upgrade flush'.split(' ');
+    expect(Object.fromEntries([...marks].map(([, name = '', modes]) => [name, modes]))).toEqual({
+      ...Object.fromEntries(managing.map((name) => [name, 'manage'])),
+      promote: 'observe, beside',
+      ready: 'beside',
+    });
+    expect(await printedBy(['switchover', '--help'], 80)).toMatch(/^\[manage\] Hand over/m);
+  });
+
   it('fits into 80 columns, for every command', async () => {
     const all = await printedBy(['--help'], 80);
     const commands = [...all.matchAll(/^ {2}slotkeeper ([a-z-]+)/gm)]
