@@ -36,7 +36,7 @@ test('the commands of docs/tutorial.md, run as printed, end in a failover that l
   const exit = await Promise.race([shell.exited, delay(540_000, 'still running', { ref: false })]);
 
   const output = await readFile(logFile, 'utf8');
-  const logs = ['node1', 'node2', 'node3'].map(async (name) => {
+  const logs = ['node1', 'node2'].map(async (name) => {
     const log = await readFile(join(home, 'tutorial', `${name}.log`), 'utf8').catch(() => '');
     return `--- ${name}\n${log.split('\n').slice(-40).join('\n')}`;
   });
