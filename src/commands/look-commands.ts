@@ -62,7 +62,7 @@ export function withLookCommands<T>(program: Argv<T>, run: Run, terminal: Termin
     )
     .command(
       'slots [cluster]',
-      'Show each slot on each member (verdict, method, lag, reason), plus templates, the gate and lost slots',
+      'Show each slot on each member (verdict, method, lag, reason), lost slots, the templates for new slots, and the standbys that consumers wait for (the gate)',
       (y) =>
         jsonOption(formatOption(watchOptions(accessOptions(y))))
           .option('history', {

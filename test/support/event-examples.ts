@@ -127,7 +127,7 @@ export const examples: { readonly [K in EventKind]: Example<K> } = {
   slot_undone: [
     { undone: { slot: 'orders', from: 0x10n, to: 0x20n }, isEcho: false },
     'warn',
-    "The consumer of the slot orders holds changes that the new primary lacks, from 0/10 to 0/20: the former primary had not replicated them. Hint: compare the consumer's data with the cluster; a gate (failover_slots.standby_slot_names) prevents this",
+    "The consumer of the slot orders holds changes that the new primary lacks, from 0/10 to 0/20: the former primary had not replicated them. Hint: compare the consumer's data with the cluster; to prevent this, make consumers wait for standbys with failover_slots.standby_slot_names",
   ],
   slots_copy_begun: [
     { slots: ['orders', 'gamma'] },

@@ -151,7 +151,7 @@ export function templateLines(rows: readonly TemplateRow[], fitting: Fitting): r
   const members = [...new Set(rows.map(({ member }) => member))];
   return members.flatMap((name) => {
     const own = rows.filter(({ member }) => member === name);
-    return noteLines(' ', `Templates of ${name}: ${own.map(describeTemplate).join(', ')}`, fitting);
+    return noteLines(' ', `Templates for new slots on ${name}: ${own.map(describeTemplate).join(', ')}`, fitting);
   });
 }
 

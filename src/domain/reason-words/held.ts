@@ -18,7 +18,7 @@ export const heldReasons = {
   no_keys: () =>
     'Consul returned no keys of this cluster: the token may not read them, the scope or namespace is wrong, or no agent has started yet',
   no_config: () => 'no valid cluster configuration has been read yet',
-  no_ledger: () => 'the ledger has not been read yet',
+  no_ledger: () => 'the agent has not read its record of the slots that it manages yet',
   paused: () => 'the cluster is paused',
 
   not_primary: () => 'this server is not known to be the primary now',
@@ -40,7 +40,7 @@ export const heldReasons = {
     `it must advance before it can be copied to ${standbys.join(', ')}, but its consumer has not read the changes from ${formatLsn(from)} on`,
   in_use_before_mark: () => 'it is in use, so it cannot be marked for native synchronization',
   no_privilege_for_snapshots: ({ members }: { readonly members: readonly string[] }) =>
-    `they must be logged for ${members.join(', ')}, but the agent lacks the privilege`,
+    `new slots on ${members.join(', ')} wait for pg_log_standby_snapshot(), but the agent lacks the privilege`,
 
   /** Why a slot will be dropped, and why not yet. */
   drop_waits: ({ cause, until }: { readonly cause: Cause; readonly until: DropObstacle }, say: Say) =>

@@ -48,7 +48,7 @@ export const slotReasons = {
     isCopying
       ? 'a subscription is copying a table, and would start that copy again'
       : 'a subscription needs it to finish synchronizing a table, and it is not ready on the standby',
-  not_on_primary: () => 'the primary has no such slot to follow',
+  not_on_primary: () => 'the primary has no protected slot of this name',
   consumers_own: () =>
     'a consumer created it directly on this standby; no other member has it, and slotkeeper does not change it',
   name_taken_by_consumer: () => 'a consumer has created a slot of the same name on this standby',
@@ -128,7 +128,7 @@ export const slotReasons = {
   plugin_not_installed: ({ plugin }: { readonly plugin: string }) =>
     `the output plugin ${plugin} is not installed on this server`,
 
-  template_missing: () => 'the template slot does not exist here yet',
+  template_missing: () => 'the template slot, from which new slots are copied, does not exist here yet',
   template_damaged: ({ template, cause }: { readonly template: string; readonly cause: Cause }, say: Say) =>
     `the template slot ${template} is being recreated: ${say(cause)}`,
   template_being_created: ({ template }: { readonly template: string }) =>

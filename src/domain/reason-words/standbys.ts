@@ -15,10 +15,11 @@ export const standbyReasons = {
   mappings_unchecked: () => 'its WAL is being checked for catalog rewrites',
   mappings_missing: ({ message }: { readonly message: string }) => `could not rebuild pg_logical/mappings: ${message}`,
 
-  no_catalog_xmin: () => 'it protects no catalog rows yet',
-  protection_not_confirmed: () => 'the primary has not yet confirmed that catalog rows are protected on every link',
+  no_catalog_xmin: () => 'it has no catalog_xmin yet, so it does not keep VACUUM from removing catalog rows',
+  protection_not_confirmed: () =>
+    'the primary has not yet confirmed that it keeps the catalog rows that this copy needs',
   catalog_rows_older: ({ catalogXmin, from }: { readonly catalogXmin: Xid; readonly from: Xid }) =>
-    `its catalog_xmin ${catalogXmin} is older than ${from}, the oldest xid whose catalog rows are known to be protected`,
+    `VACUUM may have removed catalog rows that it needs: its catalog_xmin ${catalogXmin} is older than ${from}, from which the primary is known to keep them`,
   primary_status_unknown: () => "the primary's status is not known",
   feedback_off: () => 'hot_standby_feedback is off here',
   no_physical_slot: ({ member }: { readonly member: string }) =>
@@ -53,7 +54,8 @@ export const standbyReasons = {
     readonly slot: string;
     readonly upstream: string;
     readonly from: Xid;
-  }) => `the physical slot ${slot} on ${upstream} protects catalog rows only from xid ${from}`,
+  }) =>
+    `VACUUM may have removed catalog rows that it needs: the physical slot ${slot} on ${upstream} keeps them only from xid ${from}`,
   circular_replication: () => 'the members stream from each other in a circle',
 
   not_synchronised: () => 'PostgreSQL has not synchronized it to this standby yet',

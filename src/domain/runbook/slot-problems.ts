@@ -379,7 +379,7 @@ export const slotProblems = {
   },
   gate_not_enforced: {
     means:
-      'The configuration requires consumers to wait for standbys, but nothing on this server enforces that. A consumer can get ahead of the next primary.',
+      'The configuration requires consumers to wait for standbys (the gate), but nothing on this server enforces that. A consumer can get ahead of the next primary.',
     cases: {
       version: [
         'Before PostgreSQL 17',

@@ -231,7 +231,8 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     inShort: 'install its output plugin there',
   },
   template_missing: {
-    means: 'The agent first creates the template slot, from which the slots on this standby are copied.',
+    means:
+      'The agent first creates the template: a spare slot that stays just behind the primary, so that new slots can be copied from it without a restart.',
   },
   template_damaged: {
     means: 'The template slot, from which the slots on this standby are copied, is being recreated.',

@@ -47,7 +47,8 @@ export function describeGate(keys: ClusterKeys): string {
   const extras = currentStatus(keys)?.extras ?? null;
   if (extras === null) return `unknown: ${slotsUnknownBecause(keys) ?? 'the leader is not a slotkeeper agent'}`;
   const { gate } = extras;
-  if (gate === null) return 'not enforced: failover_slots.standby_slot_names is not set';
+  if (gate === null)
+    return 'not enforced: failover_slots.standby_slot_names is not set, so consumers wait for no standby';
   if (gate.enforcedBy === null)
     return 'not enforced: the primary has neither synchronized_standby_slots (PostgreSQL 17) nor pg_failover_slots';
   const waits =

@@ -67,7 +67,7 @@ export function lossText({ slot, from, to, why, isGuess }: Gap): string {
 export function undoneText({ slot, from, to }: Undone): string {
   return (
     `The consumer of the slot ${slot} holds changes that the new primary lacks, from ${formatLsn(from)} to ${formatLsn(to)}: ` +
-    "the former primary had not replicated them. Hint: compare the consumer's data with the cluster; a gate (failover_slots.standby_slot_names) prevents this"
+    "the former primary had not replicated them. Hint: compare the consumer's data with the cluster; to prevent this, make consumers wait for standbys with failover_slots.standby_slot_names"
   );
 }
 

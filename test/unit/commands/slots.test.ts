@@ -134,14 +134,14 @@ const withTemplates: ClusterKeys = {
 describe('template slots', () => {
   it('have a line for each standby that has some', () => {
     expect(templateLines(templateRows(withTemplates), plain)).toEqual([
-      ' Templates of pg2: crm at 0/1E00000 (0 bytes behind), shop at 0/1D00000 (1048576 bytes behind)',
-      ' Templates of pg3: shop at 0/1F00000 (0 bytes behind)',
+      ' Templates for new slots on pg2: crm at 0/1E00000 (0 bytes behind), shop at 0/1D00000 (1048576 bytes behind)',
+      ' Templates for new slots on pg3: shop at 0/1F00000 (0 bytes behind)',
     ]);
   });
 
   it('have no lag where nobody leads', () => {
     expect(templateLines(templateRows({ ...withTemplates, leader: null }), plain)[1]).toBe(
-      ' Templates of pg3: shop at 0/1F00000',
+      ' Templates for new slots on pg3: shop at 0/1F00000',
     );
   });
 });
@@ -162,7 +162,7 @@ describe('the gate', () => {
 
   it('says that it is not enforced, with a red mark where it was asked for', () => {
     expect(gateLines(keys, { ...plain, colour: true })).toEqual([
-      ' Gate: not enforced: failover_slots.standby_slot_names is not set',
+      ' Gate: not enforced: failover_slots.standby_slot_names is not set, so consumers wait for no standby',
     ]);
     const inVain = gateLines(withGate({ enforcedBy: null, slots: ['pg2'], leftOut }), { ...plain, colour: true });
     expect(inVain.join()).toMatch(/^\u001b\[31m ! \u001b\[0mGate: not enforced: the primary has neither /);

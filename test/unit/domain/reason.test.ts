@@ -45,7 +45,7 @@ describe('two reasons mean the same', () => {
 test('a reason says those that it is made of', () => {
   const cause: Reason = { code: 'template_missing' };
   expect(sentenceOf({ code: 'not_here', cause } as Reason)).toBe(
-    'not on this standby yet: the template slot does not exist here yet',
+    'not on this standby yet: the template slot, from which new slots are copied, does not exist here yet',
   );
 });
 

@@ -159,7 +159,7 @@ describe('the gate', () => {
   });
 
   test.each([
-    [null, 'not enforced: failover_slots.standby_slot_names is not set'],
+    [null, 'not enforced: failover_slots.standby_slot_names is not set, so consumers wait for no standby'],
     [{ enforcedBy: null, slots: ['beta'], leftOut: new Map() }, 'not enforced: the primary has neither'],
     [
       { enforcedBy: 'pg_failover_slots', slots: [], leftOut: new Map() },
