@@ -229,6 +229,6 @@ export function explain(report: Report): string {
   return [
     `seed ${String(report.seed)} (${report.cluster}): ${report.violation?.message ?? 'no violation'}`,
     ...report.lastLines.slice(-40),
-    `Replay it: SLOTKEEPER_SEED=${String(report.seed)} npm run test:sim`,
+    `Replay it: SLOTKEEPER_SEED=${String(report.seed)} npm test -- sim`,
   ].join('\n');
 }

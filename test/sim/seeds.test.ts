@@ -9,7 +9,7 @@ import { seedsOf } from './seed-range.ts';
 const wantedSeed = process.env['SLOTKEEPER_SEED'];
 const wantedSeeds = process.env['SLOTKEEPER_SEEDS'];
 
-/** Without a wish. Seeds are the same everywhere; more of them are run by SLOTKEEPER_SEEDS=10000 npm run test:sim. */
+/** Without a wish. Seeds are the same everywhere; more of them are run by SLOTKEEPER_SEEDS=10000 npm test -- sim. */
 const usual = isQuick ? 60 : sweepSizes.slots;
 
 if (wantedSeed !== undefined) {

@@ -13,7 +13,7 @@ import { explainLead, runLeadSeed } from './run-lead-seed.ts';
 const wantedSeed = process.env['SLOTKEEPER_LEAD_SEED'];
 const wantedSeeds = process.env['SLOTKEEPER_LEAD_SEEDS'];
 
-/** Without a wish. Seeds are the same everywhere; more of them are run by SLOTKEEPER_LEAD_SEEDS=10000 npm run test:sim. */
+/** Without a wish. Seeds are the same everywhere; more of them are run by SLOTKEEPER_LEAD_SEEDS=10000 npm test -- sim. */
 const everythingIn = sweepSizes.lead;
 /** What does not happen in all the usual histories together can't be said to be looked at. */
 const leastTimes = 1;

@@ -88,6 +88,6 @@ export function explainLead(report: LeadReport, lines = 80): string {
   return [
     `seed ${String(report.seed)} (${report.cluster}): ${report.violation?.message ?? 'no violation'}`,
     ...report.lastLines.slice(-lines),
-    `Replay it: SLOTKEEPER_LEAD_SEED=${String(report.seed)} npm run test:sim`,
+    `Replay it: SLOTKEEPER_LEAD_SEED=${String(report.seed)} npm test -- sim`,
   ].join('\n');
 }

@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { type ManySeeds, runSeeds, summary } from '../many-seeds.ts';
 import { type LeadSceneName, sceneVariable } from './lead-scenes.ts';
 
-/** More of them: SLOTKEEPER_LEAD_SCENE=outlookComesTrue SLOTKEEPER_LEAD_SEEDS=5000 npm run test:sim. */
+/** More of them: SLOTKEEPER_LEAD_SCENE=outlookComesTrue SLOTKEEPER_LEAD_SEEDS=5000 npm test -- sim. */
 async function played(scene: LeadSceneName, histories: number): Promise<ManySeeds> {
   vi.stubEnv(sceneVariable, scene);
   const done = await runSeeds({ from: 1, to: histories }, path.join(import.meta.dirname, 'lead-seed-process.ts'));
