@@ -65,12 +65,10 @@ export function problemEvents(
   const isLeader = view.consul.keys !== null && leaderName(view.consul.keys) === view.self.name;
   const events: AgentEvent[] = [];
   const told = new Map<string, ToldProblem>();
-  // It is reported separately that Consul does not answer.
-  const isKnown = ({ code }: Problem): boolean => code === 'session_renewal' && view.consul.contact.kind === 'broken';
-  const problems = plan.problems.filter((problem) => !isKnown(problem));
-  const now = byIdentity(view, problems);
-  for (const [key, problem] of now) {
+  for (const [key, problem] of byIdentity(view, plan.problems)) {
     const was = before.get(key);
+    // An outage of Consul is reported separately. A failure that was already reported stays, or it would count as resolved.
+    if (problem.code === 'session_renewal' && view.consul.contact.kind === 'broken' && was?.isTold !== true) continue;
     const sinceMs = was?.sinceMs ?? nowMs;
     const isEcho = shared.has(problem.code) && isToldByLeader(view);
     const isTold =
@@ -83,7 +81,7 @@ export function problemEvents(
     told.set(key, { problem, sinceMs, isTold, isOurs, goneSinceMs: null });
   }
   for (const [key, was] of before) {
-    if (now.has(key)) continue;
+    if (told.has(key)) continue;
     const { problem, sinceMs, isTold, isOurs } = was;
     const goneSinceMs = was.goneSinceMs ?? nowMs;
     // Most problems show only while the server answers.

@@ -70,6 +70,44 @@ describe('a problem', () => {
     expect(saidWith(3_000)).toEqual(['0 debug', '11 error']);
   });
 
+  test('of the session is not resolved when Consul stops answering altogether', () => {
+    const failing = [problem('could not renew the Consul session', 'session_renewal')];
+    const saidIn = (turns: readonly (readonly [second: number, consul: 'good' | 'broken', Problem[]])[]): string[] => {
+      let told: ToldProblems = new Map();
+      return turns.flatMap(([second, kind, problems]) => {
+        const atMs = nowMs + second * 1_000;
+        const contact = kind === 'good' ? { kind, atMs } : { kind, sinceMs: atMs, why: 'no answer' };
+        const view = { nowMs: atMs, consul: { contact, keys: someKeys() } };
+        const { events, told: next } = problemEvents(told, aTurn('alpha', { view, plan: { problems } }));
+        told = next;
+        const lines = events.map((event) => wordsOf(event, 'alpha')).filter(({ level }) => level !== 'debug');
+        return lines.map(({ text }) => `${second} ${text}`);
+      });
+    };
+    expect(
+      saidIn([
+        [0, 'good', failing],
+        [10, 'good', failing],
+        [13, 'broken', failing],
+        [18, 'broken', failing],
+        [30, 'good', []],
+        [35, 'good', []],
+      ]),
+    ).toEqual([
+      expect.stringMatching(/^10 .*could not renew/),
+      '35 Resolved on alpha after 30 s: could not renew the Consul session',
+    ]);
+    // The outage has its own messages, and the first renewal after it may be later than the first read.
+    expect(
+      saidIn([
+        [0, 'good', failing],
+        [5, 'broken', failing],
+        [30, 'good', failing],
+        [31, 'good', []],
+      ]),
+    ).toEqual([]);
+  });
+
   test('that was left to the leader is logged once by a member that becomes the leader', () => {
     const plan = { problems: [problem('ttl is not a number', 'config_invalid')] };
     let told: ToldProblems = new Map();
