@@ -165,15 +165,16 @@ export class Network {
     const ends =
       ports === undefined ? [''] : ['sport', 'dport'].map((end) => `meta l4proto { tcp, udp } th ${end} ${ports}`);
     const share = percent === undefined ? '' : `numgen random mod 100 < ${percent}`;
-    const dropAt = async (receiver: Host): Promise<void> => {
-      const rules = without(senders, receiver).flatMap((sender) =>
-        ends.map((end) => `add rule ip lab loss ip saddr ${this.addressOf(sender)} ${end} ${share} drop`),
+    const matchesAt = (receiver: Host): string[] =>
+      without(senders, receiver).flatMap((sender) =>
+        ends.map((end) => `ip saddr ${this.addressOf(sender)} ${end} ${share}`),
       );
-      const { losses, machine } = this.#of(receiver);
-      losses.push(...rules);
-      await machine?.configure(`nft '${rules.join('; ')}'`);
-    };
-    await Promise.all(receivers.map(dropAt));
+    await Promise.all(receivers.map((receiver) => this.#dropAt(receiver, matchesAt(receiver))));
+  }
+
+  /** Drops the packets that the host sends to a TCP port of its own. */
+  dropLocally(host: Host, port: number): Promise<void> {
+    return this.#dropAt(host, [`iifname lo tcp dport ${port}`]);
   }
 
   /** Drops packets in both directions. */
@@ -184,6 +185,13 @@ export class Network {
   async heal(): Promise<void> {
     for (const { losses } of this.#hardware.values()) losses.length = 0;
     await Promise.all(this.running.map((host) => this.machine(host).configure('nft flush chain ip lab loss')));
+  }
+
+  async #dropAt(receiver: Host, matches: readonly string[]): Promise<void> {
+    const rules = matches.map((match) => `add rule ip lab loss ${match} drop`);
+    const { losses, machine } = this.#of(receiver);
+    losses.push(...rules);
+    await machine?.configure(`nft '${rules.join('; ')}'`);
   }
 
   #of(host: Host): Hardware {

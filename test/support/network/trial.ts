@@ -22,7 +22,7 @@ export interface Trial extends Roles {
   readonly figures: Record<string, number>;
   /** Added to the budget: the time for which the scenario's own pause kept the cluster from recovering. */
   pausedSeconds: number;
-  /** Consul's silence on the leader's host, if it exceeded what a primary tolerates. It excuses a fence and is added to the budget. */
+  /** Consul's silence on the leader's host, if it exceeded what a primary tolerates before any stop. It permits one stop, and is added to the budget. */
   outageSeconds: number;
 }
 
@@ -107,7 +107,8 @@ export async function runTrial(lab: Lab, name: string, scenario: Scenario, slack
   }
   const verdict = judge(evidence, allowance);
   const primaries = runs.map(({ server }) => server);
-  if (scenario.keepsPrimary && runs.length > 1 && trial.outageSeconds === 0) lab.fail('the primary was stopped');
+  const permittedStops = trial.outageSeconds === 0 ? 0 : 1;
+  if (scenario.keepsPrimary && runs.length - 1 > permittedStops) lab.fail('the primary was stopped');
   const failures = [...lab.failures.splice(0), ...failuresOf(verdict, ['oneWritable', 'rowsKept', 'writeBudget'])];
   const figures = {
     's without writes': longestWithoutWritesMs(period) / 1_000,

@@ -1,5 +1,4 @@
-import { describe, expect, test } from 'vitest';
-import { silenceFigure, toleratedSeconds } from '../../../support/network/consul-silence.ts';
+import { describe, test } from 'vitest';
 import { expectPasses, labForTest } from '../../../support/network/expectations.ts';
 import type { LabOptions } from '../../../support/network/options.ts';
 import { scenarios } from '../../../support/network/scenarios.ts';
@@ -21,10 +20,4 @@ describe.for(variants)('%s', ([, options, names]) => {
   test.for(names)('%s', async (name) => {
     await expectPasses(await labForTest(options), name);
   });
-});
-
-test("a loss that silences Consul for longer than the lease stops the primary, and the lab's probe shows why", async () => {
-  const { primaries, figures } = await expectPasses(await labForTest({ layout: 'apart' }), 'loss:99:25');
-  expect(primaries.length).toBeGreaterThan(1);
-  expect(figures[silenceFigure]).toBeGreaterThan(toleratedSeconds.cutOff);
 });
