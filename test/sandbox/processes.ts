@@ -12,6 +12,7 @@ import type { Progress } from './binaries.ts';
 import { startReaper, type Reaper } from './reaper.ts';
 import { run } from './run.ts';
 import { asServerUser, resolveCommand, serverUser, type ServerUser } from './server-user.ts';
+import { killStrays, markVariable } from './strays.ts';
 import { childrenOf, commandLineOf, isRunning, signalProcess, untilGone } from './system.ts';
 
 export interface SandboxOptions {
@@ -120,6 +121,7 @@ export class Sandbox {
           // root's home is closed to the server user, and libpq looks for files in it
           ...(options.user === 'server' ? homeOf(serverUser()) : {}),
           ...options.env,
+          [markVariable]: this.folder,
         },
         ...(line.uid === undefined ? {} : { uid: line.uid }),
         ...(line.gid === undefined ? {} : { gid: line.gid }),
@@ -165,6 +167,7 @@ export class Sandbox {
     await Promise.all(postmasters.map((postmaster) => stopPostmaster(postmaster.pid)));
     for (let attempt = 1; ; attempt += 1) {
       await this.#stopLeftPostmasters();
+      await killStrays(this.folder);
       try {
         await rm(this.folder, { recursive: true, force: true });
         return;

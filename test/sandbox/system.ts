@@ -22,12 +22,14 @@ export function isRunning(pid: number): boolean {
 interface Stat {
   readonly state: string;
   readonly parent: number;
+  /** The device number of the controlling terminal; 0 = none. */
+  readonly terminal: number;
 }
 
 function parseStat(text: string): Stat {
   // the command name is in parentheses and may hold anything, spaces and parentheses included
-  const [state = 'X', parent = '0'] = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  return { state, parent: Number(parent) };
+  const [state = 'X', parent = '0', , , terminal = '0'] = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  return { state, parent: Number(parent), terminal: Number(terminal) };
 }
 
 function statOf(pid: number): Stat | undefined {
@@ -36,6 +38,15 @@ function statOf(pid: number): Stat | undefined {
   } catch {
     return undefined;
   }
+}
+
+export function hasTerminal(pid: number): boolean {
+  return (statOf(pid)?.terminal ?? 0) !== 0;
+}
+
+/** Empty without `/proc`. */
+export async function allProcesses(): Promise<number[]> {
+  return hasProc ? (await readdir('/proc')).map(Number).filter((entry) => Number.isInteger(entry)) : [];
 }
 
 export async function childrenOf(pid: number): Promise<number[]> {
@@ -47,7 +58,7 @@ export async function childrenOf(pid: number): Promise<number[]> {
       .filter(([, parent]) => parent === pid)
       .map(([child = 0]) => child);
   }
-  const pids = (await readdir('/proc')).map(Number).filter((entry) => Number.isInteger(entry));
+  const pids = await allProcesses();
   const stats = await Promise.all(
     pids.map(async (child) => ({
       child,
