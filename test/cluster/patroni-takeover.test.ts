@@ -1,19 +1,21 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Difference } from '../../src/commands/doctor/takeover/difference.ts';
-import { Consumer } from '../demo/consumer.ts';
+import type { Consumer } from '../demo/consumer.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
 import { StageBook } from '../support/adoption/stage-book.ts';
+import { useCluster } from '../support/cluster.ts';
 import { isCiSelection } from '../support/extent.ts';
-import { primaryByRest } from '../support/managed-cluster.ts';
+import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
 import { gitUrlOfWorkingCopy, npmInstall } from '../support/npm-install.ts';
+import { startConsumer, startWriter, untilMoreRows } from '../support/orders.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
+import { forBothManagers, managerOf, startManagers } from '../support/patroni/managers.ts';
 import { memberState, type MemberState, previewedState } from '../support/patroni/member-state.ts';
-import { MixedCluster } from '../support/patroni/mixed.ts';
 import { passingInstances } from '../support/services.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
 
@@ -22,7 +24,6 @@ const waiting = { timeout: 120_000, interval: 500 };
 const slots = ['orders', 'audit'] as const;
 
 let files: Sandbox;
-let mixed: MixedCluster;
 let archive: string;
 let archiveCommand: string;
 let installed: { readonly global: string; readonly local: string };
@@ -36,48 +37,41 @@ beforeAll(async () => {
   installed = { global, local: local ?? global };
   archive = await files.makeFolder('archive', 'server');
   archiveCommand = `cp %p ${archive}/%f`;
-  mixed = await MixedCluster.open({
-    ...{ ttl: 30, loop_wait: 1, retry_timeout: 10 },
-    synchronous_mode: true,
-    postgresql: {
-      use_pg_rewind: true,
-      parameters: { wal_level: 'logical', archive_mode: 'on', archive_command: archiveCommand, work_mem: '8MB' },
-      recovery_conf: { recovery_min_apply_delay: '1ms' },
-    },
-  });
-  return () => mixed.close();
 }, 900_000);
-afterEach(async ({ task }) => {
-  if (task.result?.state === 'fail') console.error(await mixed.describe());
-});
 afterAll(() => files.close());
 
-function slotkeeper(...words: readonly string[]): Promise<string> {
-  return run(installed.global, [...words, '--config', mixed.cluster.member('alpha').agent.configFile]);
-}
+const cluster = useCluster(() =>
+  Promise.resolve(
+    forBothManagers({
+      ...{ ttl: 30, loop_wait: 1, retry_timeout: 10 },
+      synchronous_mode: true,
+      postgresql: {
+        use_pg_rewind: true,
+        parameters: { wal_level: 'logical', archive_mode: 'on', archive_command: archiveCommand, work_mem: '8MB' },
+        recovery_conf: { recovery_min_apply_delay: '1ms' },
+      },
+    }),
+  ),
+);
 
-function startConsumer(slot: string): Consumer {
-  const consumer = new Consumer({ slot, publication: 'orders', findPrimary: () => primaryByRest(mixed.cluster) });
-  consumer.start();
-  onTestFinished(() => consumer.stop());
-  return consumer;
+function slotkeeper(...words: readonly string[]): Promise<string> {
+  return run(installed.global, [...words, '--config', cluster().member('alpha').agent.configFile]);
 }
 
 /** Declares the slots, and waits until Patroni has copied them to every standby. */
 async function createSlotsUnderPatroni(): Promise<void> {
-  await mixed.cluster.member('alpha').server.query('create publication orders for table orders');
   const declaration = '{type: logical, database: postgres, plugin: pgoutput}';
   await slotkeeper('edit-config', '--force', ...slots.flatMap((slot) => ['--set', `slots.${slot}=${declaration}`]));
   const query = 'select 1 from pg_replication_slots where confirmed_flush_lsn is not null';
-  for (const { server } of mixed.cluster.members.values())
+  for (const { server } of cluster().members.values())
     await expect.poll(() => server.query(query), waiting).toHaveLength(slots.length);
-  await mixed.untilWhole();
-  await mixed.untilSynchronous();
+  await untilWhole(cluster());
+  await untilStandbysAreSynchronous(cluster());
 }
 
 /** The leader commits synchronously, archives its WAL, and is found under both of Patroni's tags. */
 async function expectInService(leader: string): Promise<void> {
-  const { server, consul } = mixed.cluster.member(leader);
+  const { server, consul } = cluster().member(leader);
   await expect
     .poll(() => server.query(`select 1 from pg_stat_replication where sync_state = 'sync'`), waiting)
     .toHaveLength(1);
@@ -114,28 +108,19 @@ async function addLatentChanges(member: SandboxMember): Promise<void> {
 }
 
 test('slotkeeper, installed from a git URL, takes over from Patroni and keeps the slots through a failover', async () => {
-  const members = [...mixed.cluster.members.values()];
-  const alpha = mixed.cluster.member('alpha');
-  const beta = mixed.cluster.member('beta');
+  const members = [...cluster().members.values()];
+  const alpha = cluster().member('alpha');
+  const beta = cluster().member('beta');
   for (const member of members) {
     await editFile(member, (file) => {
-      delete file.ha;
       Object.assign(file.consul, { register_service: true, service_tags: ['shop'] });
     });
   }
-  await mixed.startAll(['patroni', 'patroni', 'patroni']);
-  await mixed.beginTraffic();
+  await startManagers(cluster(), ['patroni', 'patroni', 'patroni']);
+  const writer = await startWriter(cluster(), 'alpha');
   await createSlotsUnderPatroni();
-  const lastBeforeSlot = Math.max(...mixed.writer.acknowledged.keys());
-  let leader = 'alpha';
-  const book = new StageBook({
-    writer: mixed.writer,
-    consumer: startConsumer('orders'),
-    servers: members.map(({ server }) => server),
-    rows: () => mixed.rowsOn(leader),
-    lastBeforeSlot,
-  });
-  onTestFinished(() => book.close());
+  const lastBeforeSlot = Math.max(...writer.acknowledged.keys());
+  const book = new StageBook(cluster(), { writer, consumer: startConsumer(cluster()), lastBeforeSlot });
 
   await addLatentChanges(beta);
   const previewed = { alpha: await preview(alpha), beta: await preview(beta) };
@@ -145,12 +130,12 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
   const takeover = await book.stage('takeover', async () => {
     await slotkeeper('pause', '--wait');
     for (const member of members) {
-      await mixed.managerOf(member.name).stop();
+      await managerOf(member).stop();
       await editFile(member, (file) => (file.ha = 'manage'));
       await member.agent.start(member === alpha ? installed.local : installed.global);
     }
     await slotkeeper('resume', '--wait');
-    expect(await mixed.untilWhole()).toBe('alpha');
+    expect(await untilWhole(cluster())).toBe('alpha');
     await expectInService('alpha');
     for (const slot of slots) await expect.poll(() => readyMembers(alpha, slot), waiting).toEqual(['beta', 'gamma']);
   });
@@ -162,7 +147,7 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
   const restart = await book.stage('restart', async () => {
     for (const name of ['beta', 'alpha']) {
       await slotkeeper('restart', 'test', name, '--force');
-      expect(await mixed.untilWhole()).toBe('alpha');
+      expect(await untilWhole(cluster())).toBe('alpha');
     }
     for (const slot of slots) await expect.poll(() => readyMembers(alpha, slot), waiting).toEqual(['beta', 'gamma']);
   });
@@ -172,18 +157,18 @@ test('slotkeeper, installed from a git URL, takes over from Patroni and keeps th
   await expect.poll(() => memberState(beta), waiting).toEqual(previewed.beta);
 
   const failover = await book.stage('failover', async () => {
-    await mixed.untilSynchronous();
+    await untilStandbysAreSynchronous(cluster());
     await alpha.agent.kill();
     await alpha.server.kill();
-    leader = await mixed.untilWhole('beta', 'gamma');
-    await mixed.untilMoreRows(100);
+    const leader = await untilWhole(cluster(), ['beta', 'gamma']);
+    await untilMoreRows(writer, 100);
     await expectInService(leader);
   });
   expect(failover).toMatchObject({ failures: [] });
 
-  const written = [...mixed.writer.acknowledged.keys()].filter((row) => row > lastBeforeSlot);
-  const late = startConsumer('audit');
+  const written = [...writer.acknowledged.keys()].filter((row) => row > lastBeforeSlot);
+  const late = startConsumer(cluster(), { slot: 'audit' });
   const missing = ({ rows }: Consumer): readonly number[] => written.filter((row) => !rows.has(row));
   await expect.poll(() => missing(late), waiting).toEqual([]);
-  refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
+  refereeOf(cluster()).expect({ required: ['oneWritable', 'rowsKept'] });
 }, 600_000);

@@ -1,5 +1,7 @@
+import { readdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import process from 'node:process';
-import { afterAll, beforeAll, beforeEach } from 'vitest';
+import { afterAll, beforeAll, beforeEach, onTestFinished } from 'vitest';
 import { describeCluster } from '../demo/picture.ts';
 import {
   slotkeeperScript,
@@ -8,13 +10,16 @@ import {
   type SandboxCluster,
   type SandboxMember,
 } from '../sandbox/cluster.ts';
-import { Sandbox } from '../sandbox/processes.ts';
+import { Sandbox, tailOf } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
+import { Proxy } from './proxy.ts';
 import { refereeOf, type Terms } from './verdict/referee.ts';
 
 export interface ClusterUnderTest extends SandboxCluster {
   readonly sandbox: Sandbox;
   startAgents(...names: readonly string[]): Promise<void>;
+  /** The member's path to Consul; it needs `consulProxies`. */
+  proxyOf(name: string): Proxy;
 }
 
 /** alpha is the primary, beta streams from it, gamma from beta. */
@@ -42,11 +47,13 @@ export function memberSlots(cluster: SandboxCluster): Record<string, unknown> {
   return Object.fromEntries([...cluster.members.keys()].map((name) => [name, { type: 'physical' }]));
 }
 
-interface UsedOptions extends Omit<ClusterOptions, 'scope'> {
+export interface UsedOptions extends Omit<ClusterOptions, 'scope'> {
   /** `test` by default. */
   readonly scope?: string;
   /** The terms of the verdict in which each test ends. */
   readonly verdict?: Terms;
+  /** Each agent reaches Consul through a proxy of its own, which can fail. */
+  readonly consulProxies?: true;
 }
 
 /**
@@ -58,23 +65,9 @@ export function useCluster(options: UsedOptions | (() => Promise<UsedOptions>)):
   let cluster: ClusterUnderTest | undefined;
   let sandbox: Sandbox | undefined;
   let failed: string | undefined;
-  const current = (): ClusterUnderTest => {
-    if (cluster === undefined) throw new Error('the cluster is started before the first test');
-    return cluster;
-  };
   beforeAll(async () => {
     sandbox = await Sandbox.open();
-    const wanted = typeof options === 'function' ? await options() : options;
-    const started = await startCluster(sandbox, { scope: 'test', ...wanted });
-    if (wanted.verdict !== undefined) refereeOf(started).standingTerms = wanted.verdict;
-    cluster = {
-      ...started,
-      sandbox,
-      startAgents: async (...names) => {
-        for (const name of names.length === 0 ? started.members.keys() : names)
-          await started.member(name).agent.start();
-      },
-    };
+    cluster = await startIn(sandbox, typeof options === 'function' ? await options() : options);
   });
   beforeEach(({ skip, onTestFailed }) => {
     skip(failed !== undefined, `begins where "${failed ?? ''}" should have ended`);
@@ -87,15 +80,90 @@ export function useCluster(options: UsedOptions | (() => Promise<UsedOptions>)):
   afterAll(async () => {
     await sandbox?.close();
   });
-  return current;
+  return () => started(cluster);
+}
+
+/** Like `useCluster`, for tests that do not depend on each other: after a failure, the next gets a new cluster. `prepare` runs on each. */
+export function useReplaceableCluster(
+  options: UsedOptions,
+  prepare: (cluster: ClusterUnderTest) => Promise<void>,
+): () => ClusterUnderTest {
+  let cluster: ClusterUnderTest | undefined;
+  let sandbox: Sandbox | undefined;
+  beforeEach(async ({ onTestFailed }) => {
+    onTestFailed(async () => {
+      if (cluster !== undefined) await printLogs(cluster);
+      cluster = undefined;
+      await sandbox?.close();
+    });
+    if (cluster !== undefined) return;
+    sandbox = await Sandbox.open();
+    cluster = await startIn(sandbox, options);
+    await prepare(cluster);
+  });
+  afterAll(async () => {
+    await sandbox?.close();
+  });
+  return () => started(cluster);
+}
+
+/** Servers for the current test alone. Their logs are printed if it fails. */
+export async function clusterForTest(options: UsedOptions): Promise<ClusterUnderTest> {
+  const sandbox = await Sandbox.open();
+  // These hooks run in reverse order, after the verdict.
+  onTestFinished(() => sandbox.close());
+  const cluster = await startIn(sandbox, options);
+  onTestFinished(async ({ task }) => {
+    if (task.result?.state === 'fail') await printLogs(cluster);
+  });
+  return cluster;
+}
+
+function started(cluster: ClusterUnderTest | undefined): ClusterUnderTest {
+  if (cluster === undefined) throw new Error('the cluster is started before the first test');
+  return cluster;
+}
+
+async function startIn(sandbox: Sandbox, options: UsedOptions): Promise<ClusterUnderTest> {
+  const proxies = new Map<string, Proxy>();
+  const consulFor: ClusterOptions['consulFor'] = async (name, consul) => {
+    const proxy = await Proxy.to(consul);
+    sandbox.atClose(() => proxy.close());
+    proxies.set(name, proxy);
+    return proxy.address;
+  };
+  const cluster = await startCluster(sandbox, {
+    scope: 'test',
+    ...(options.consulProxies ? { consulFor } : {}),
+    ...options,
+  });
+  if (options.verdict !== undefined) refereeOf(cluster).standingTerms = options.verdict;
+  return {
+    ...cluster,
+    sandbox,
+    startAgents: async (...names) => {
+      for (const name of names.length === 0 ? cluster.members.keys() : names) await cluster.member(name).agent.start();
+    },
+    proxyOf: (name) => {
+      const proxy = proxies.get(name);
+      if (proxy === undefined) throw new Error(`${name} reaches Consul without a proxy`);
+      return proxy;
+    },
+  };
+}
+
+/** A log file for another program on the member's host. It is printed after a failure, like the agent's. */
+export function logFileOf({ agent }: SandboxMember, program: string): string {
+  return join(dirname(agent.configFile), `${program}.log`);
 }
 
 async function printLogs(cluster: SandboxCluster): Promise<void> {
   const keys = await cluster.read().catch(() => null);
   const parts = [keys === null ? 'Consul does not answer' : describeCluster(keys).join('\n')];
   for (const { name, agent, server } of cluster.members.values()) {
-    const log = await agent.log();
-    parts.push(`--- agent of ${name}\n${log.split('\n').slice(-80).join('\n')}`);
+    const folder = dirname(agent.configFile);
+    for (const file of (await readdir(folder).catch(() => [])).filter((each) => each.endsWith('.log')))
+      parts.push(`--- ${file} of ${name}\n${await tailOf(join(folder, file), 80)}`);
     parts.push(`--- server of ${name}\n${await server.logTail(20)}`);
   }
   console.error(parts.join('\n'));

@@ -1,4 +1,4 @@
-// What is waited for in a cluster that slotkeeper leads (`ha: manage`).
+// What is waited for in a cluster that slotkeeper (`ha: manage`) or Patroni manages.
 
 import { leaderName } from '../../src/domain/cluster.ts';
 import type { SandboxCluster } from '../sandbox/cluster.ts';
@@ -8,22 +8,29 @@ import { eventually } from './eventually.ts';
 /** Resolves to the leader, once its server accepts writes and all others of `among` (default: all members) stream from it. */
 export function untilWhole(cluster: SandboxCluster, among: readonly string[] = []): Promise<string> {
   const names = among.length === 0 ? [...cluster.members.keys()] : among;
-  return eventually(
-    async () => {
-      const leader = leaderName(await cluster.read());
-      if (leader === null || !names.includes(leader)) throw new Error(`the leader is ${leader ?? 'nobody'}`);
-      const { server } = cluster.member(leader);
-      if (await server.isInRecovery()) throw new Error(`${leader} is not promoted yet`);
-      const rows = await server.query<{ name: string }>(
-        `select application_name as name from pg_stat_replication where state = 'streaming'`,
-      );
-      const streaming = rows.map((row) => row.name);
-      const missing = names.filter((name) => name !== leader && !streaming.includes(name));
-      if (missing.length > 0) throw new Error(`${missing.join(', ')} does not stream from ${leader}`);
-      return leader;
-    },
-    { what: `one of ${names.join(', ')} to lead the others`, timeoutMs: 2 * timeoutMs },
+  return eventually(() => leaderOfAll(cluster, names), {
+    what: `one of ${names.join(', ')} to lead the others`,
+    timeoutMs: 2 * timeoutMs,
+  });
+}
+
+/** One check of `untilWhole`. It rejects with what is missing. */
+export async function leaderOfAll(cluster: SandboxCluster, names: readonly string[]): Promise<string> {
+  const leader = leaderName(await cluster.read());
+  if (leader === null || !names.includes(leader)) throw new Error(`the leader is ${leader ?? 'nobody'}`);
+  const { server } = cluster.member(leader);
+  if (await server.isInRecovery()) throw new Error(`${leader} is not promoted yet`);
+  const rows = await server.query<{ name: string }>(
+    `select application_name as name from pg_stat_replication where state = 'streaming'`,
   );
+  const streaming = rows.map((row) => row.name);
+  const missing = names.filter((name) => name !== leader && !streaming.includes(name));
+  if (missing.length > 0) throw new Error(`${missing.join(', ')} does not stream from ${leader}`);
+  return leader;
+}
+
+export function membersExcept(cluster: SandboxCluster, name: string): readonly string[] {
+  return [...cluster.members.keys()].filter((other) => other !== name);
 }
 
 /** Writes WAL on the leader until the standby's agent has published three positions while its server streams. */

@@ -1,7 +1,8 @@
-import { afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { hasAutoctl, startAutoctl } from '../../support/adoption/autoctl.ts';
-import { ObservedCluster } from '../../support/adoption/observed.ts';
+import { failOverBy } from '../../support/adoption/tool-failover.ts';
+import { clusterForTest, twoStandbys } from '../../support/cluster.ts';
 
 const major = 15;
 const isInstalled = hasAutoctl((await findPostgres(major)).binDir);
@@ -10,20 +11,17 @@ if (!isInstalled)
     `NOT TESTED: beside pg_auto_failover (apt-get install pg-auto-failover-cli postgresql-${major}-auto-failover)`,
   );
 
-let observed: ObservedCluster | undefined;
-
-afterEach(async ({ task }) => {
-  if (task.result?.state === 'fail') console.error(await observed?.describe().catch(String));
-  await observed?.close();
-});
-
 test.runIf(isInstalled)(
   'pg_auto_failover promotes a standby, and the consumer goes on without a gap',
   { timeout: 300_000 },
   async () => {
-    observed = await ObservedCluster.open({ major, settings: { wal_level: 'replica' } });
-    const members = [...observed.cluster.members.values()];
-    const stage = await observed.failover(await startAutoctl(observed.sandbox, members));
+    const cluster = await clusterForTest({
+      members: twoStandbys,
+      agentUser: 'server',
+      major,
+      settings: { wal_level: 'replica' },
+    });
+    const stage = await failOverBy(await startAutoctl(cluster.sandbox, [...cluster.members.values()]), cluster);
     expect(stage).toMatchObject({ failures: [] });
   },
 );

@@ -1,29 +1,42 @@
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { Consumer } from '../../demo/consumer.ts';
+import { beforeAll, describe, expect, test } from 'vitest';
+import type { Writer } from '../../demo/writer.ts';
 import type { SandboxMember } from '../../sandbox/cluster.ts';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { StageBook } from '../../support/adoption/stage-book.ts';
-import { listedProblems, slotkeeper } from '../../support/cluster.ts';
+import { listedProblems, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
-import { primaryByRest } from '../../support/managed-cluster.ts';
-import { editFile } from '../../support/member-file.ts';
+import { membersExcept, untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
+import { startConsumer, startWriter, untilMoreRows } from '../../support/orders.ts';
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
 import { fetchPatroni } from '../../support/patroni/fetch.ts';
-import { MixedCluster, type Kind } from '../../support/patroni/mixed.ts';
+import {
+  forBothManagers,
+  killHost,
+  managerOf,
+  startManager,
+  startManagers,
+  type Kind,
+} from '../../support/patroni/managers.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
 
 /** What docs/instead-of-patroni.md tells people to do, with a writer and a consumer all the time. */
 describe('instead of Patroni, and back', () => {
-  let mixed: MixedCluster;
-  let consumer: Consumer;
+  const cluster = useCluster(
+    forBothManagers({
+      // Patroni's fastest: it looks every `loop_wait`.
+      ...{ ttl: 30, loop_wait: 1, retry_timeout: 3 },
+      synchronous_mode: true,
+      postgresql: { use_pg_rewind: true, use_slots: true, parameters: { wal_level: 'logical' } },
+    }),
+  );
+  let writer: Writer;
   let book: StageBook;
-  let failed: string | undefined;
   const beside = new Map<string, SandboxProcess>();
 
-  const memberOf = (name: string): SandboxMember => mixed.cluster.member(name);
-  const first = (): SandboxMember => memberOf(mixed.names[0] ?? '');
+  const memberOf = (name: string): SandboxMember => cluster().member(name);
+  const first = (): SandboxMember => memberOf('alpha');
   const nothingLost = { failures: [] };
   const noRestart = { alpha: 0, beta: 0, gamma: 0 };
 
@@ -34,7 +47,7 @@ describe('instead of Patroni, and back', () => {
   }
 
   const untilReady = (): Promise<unknown> =>
-    eventually(async () => (await readyMembers(first(), 'orders')).length === mixed.names.length - 1, {
+    eventually(async () => (await readyMembers(first(), 'orders')).length === cluster().members.size - 1, {
       what: 'the slot to be ready on both standbys',
       timeoutMs: 120_000,
       intervalMs: 500,
@@ -50,24 +63,15 @@ describe('instead of Patroni, and back', () => {
       { what: 'no problem to be listed', timeoutMs: 30_000, intervalMs: 500 },
     );
 
-  /** The one line in which the file of both differs; Patroni passes over it. */
-  const setHa = (name: string, by: Kind): Promise<void> =>
-    editFile(memberOf(name), (file) => {
-      if (by === 'slotkeeper') file.ha = 'manage';
-      else delete file.ha;
-    });
-
   /** Host by host, as one types it. */
   async function replaceAll(by: Kind): Promise<void> {
-    for (const name of mixed.names) {
+    for (const name of cluster().members.keys()) {
       await beside.get(name)?.stop();
-      await mixed.managerOf(name).stop();
-      await setHa(name, by);
-      await mixed.start(name, by);
+      await startManager(cluster(), name, by);
       await eventually(
         async () => {
           const { ok } = await fetch(`${memberOf(name).agent.restUrl}/health`, { method: 'HEAD' });
-          return ok && (await mixed.cluster.read()).members.get(name)?.value?.state === 'running';
+          return ok && (await cluster().read()).members.get(name)?.value?.state === 'running';
         },
         { what: `${name} to run under ${by}`, timeoutMs: 60_000, intervalMs: 200 },
       );
@@ -76,58 +80,28 @@ describe('instead of Patroni, and back', () => {
 
   /** Resolves once the synchronous standby leads the others. */
   async function handOver(by: Kind): Promise<void> {
-    const leader = await mixed.untilWhole();
-    const [candidate = ''] = await mixed.untilSynchronous();
+    const leader = await untilWhole(cluster());
+    const [candidate = ''] = await untilStandbysAreSynchronous(cluster());
     const words = ['switchover', '--force', '--candidate', candidate];
     // It ends with 0 also where it has failed.
     if (by === 'patroni') expect(await patronictl(...words, '--primary', leader)).toContain('Successfully');
     else await slotkeeper(first(), ...words);
-    expect(await mixed.untilWhole()).toBe(candidate);
-    await mixed.untilMoreRows(100);
+    expect(await untilWhole(cluster())).toBe(candidate);
+    await untilMoreRows(writer, 100);
   }
 
   beforeAll(async () => {
-    mixed = await MixedCluster.open({
-      // Patroni's fastest: it looks every `loop_wait`.
-      ...{ ttl: 30, loop_wait: 1, retry_timeout: 3 },
-      synchronous_mode: true,
-      postgresql: { use_pg_rewind: true, use_slots: true, parameters: { wal_level: 'logical' } },
-    });
-    for (const name of mixed.names) await setHa(name, 'patroni');
-    await mixed.startAll(['patroni', 'patroni', 'patroni']);
-    await mixed.beginTraffic();
-    const { server } = memberOf(await mixed.untilWhole());
-    await server.query('create publication orders for table orders');
-    await server.query(`select pg_create_logical_replication_slot('orders', 'pgoutput')`);
-    const lastBeforeSlot = Math.max(...mixed.writer.acknowledged.keys());
-    consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary: () => primaryByRest(mixed.cluster) });
-    consumer.start();
-    book = new StageBook({
-      writer: mixed.writer,
-      consumer,
-      servers: mixed.names.map((name) => memberOf(name).server),
-      rows: async () => mixed.rowsOn(await mixed.untilWhole()),
-      lastBeforeSlot,
-    });
+    await startManagers(cluster(), ['patroni', 'patroni', 'patroni']);
+    writer = await startWriter(cluster(), 'alpha');
+    await first().server.query(`select pg_create_logical_replication_slot('orders', 'pgoutput')`);
+    const lastBeforeSlot = Math.max(...writer.acknowledged.keys());
+    book = new StageBook(cluster(), { writer, consumer: startConsumer(cluster()), lastBeforeSlot });
   }, 240_000);
-  beforeEach(({ skip }) => {
-    skip(failed !== undefined, `begins where "${failed ?? ''}" should have ended`);
-  });
-  afterEach(async ({ task }) => {
-    if (task.result?.state !== 'fail') return;
-    failed = task.name;
-    const logs = [...beside].map(async ([name, agent]) => `--- beside ${name}\n${await agent.logTail(60)}`);
-    console.error([...(await Promise.all(logs)), await mixed.describe(80)].join('\n'));
-  });
-  afterAll(async () => {
-    book.close();
-    await consumer.stop();
-    await mixed.close();
-  });
 
   test('beside Patroni the slot gets onto every standby, which is restarted once for it', async () => {
     const stage = await book.stage('slotkeeper beside Patroni', async () => {
-      for (const name of mixed.names) beside.set(name, await startBeside(mixed.sandbox, memberOf(name)));
+      for (const name of cluster().members.keys())
+        beside.set(name, await startBeside(cluster().sandbox, memberOf(name)));
       const slot = 'failover_slots.slots.orders';
       const settings = [
         'ignore_slots=[{type: logical}]',
@@ -160,7 +134,7 @@ describe('instead of Patroni, and back', () => {
       await slotkeeper(first(), 'pause', '--wait');
       await replaceAll('slotkeeper');
       await slotkeeper(first(), 'resume', '--wait');
-      await mixed.untilWhole();
+      await untilWhole(cluster());
       await untilReady();
     });
     expect(stage).toMatchObject({ ...nothingLost, restarts: noRestart });
@@ -178,13 +152,13 @@ describe('instead of Patroni, and back', () => {
 
   test('the leader dies under slotkeeper, and the consumer goes on', async () => {
     const stage = await book.stage('a failover by slotkeeper', async () => {
-      const leader = await mixed.untilWhole();
-      await mixed.untilSynchronous();
-      await mixed.killHost(leader);
-      await mixed.untilWhole(...mixed.names.filter((name) => name !== leader));
-      await mixed.untilMoreRows(100);
-      await mixed.managerOf(leader).start();
-      await mixed.untilWhole();
+      const leader = await untilWhole(cluster());
+      await untilStandbysAreSynchronous(cluster());
+      await killHost(cluster().member(leader));
+      await untilWhole(cluster(), membersExcept(cluster(), leader));
+      await untilMoreRows(writer, 100);
+      await managerOf(cluster().member(leader)).start();
+      await untilWhole(cluster());
       await untilReady();
     });
     expect(stage).toMatchObject(nothingLost);
@@ -200,9 +174,9 @@ describe('instead of Patroni, and back', () => {
       await slotkeeper(first(), 'edit-config', '--force', ...settings.flatMap((setting) => ['--set', setting]));
       await slotkeeper(first(), 'pause', '--wait');
       await replaceAll('patroni');
-      await mixed.untilWhole();
+      await untilWhole(cluster());
       await patronictl('resume', '--wait');
-      await mixed.untilWhole();
+      await untilWhole(cluster());
     });
     expect(stage).toMatchObject({ ...nothingLost, restarts: noRestart });
   });
@@ -210,6 +184,6 @@ describe('instead of Patroni, and back', () => {
   test('Patroni hands over alone, and the consumer goes on', async () => {
     const stage = await book.stage('a switchover by Patroni', () => handOver('patroni'));
     expect(stage).toMatchObject(nothingLost);
-    refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
+    refereeOf(cluster()).expect({ required: ['oneWritable', 'rowsKept'] });
   });
 });

@@ -1,8 +1,10 @@
-import { afterAll, beforeAll, describe, test } from 'vitest';
+import { beforeAll, describe, test } from 'vitest';
+import type { Writer } from '../../demo/writer.ts';
+import { useCluster } from '../../support/cluster.ts';
 import { faultNamed } from '../../support/faults/faults.ts';
 import { phaseNamed } from '../../support/faults/phases.ts';
 import { play } from '../../support/faults/round.ts';
-import { openScene, type Scene } from '../../support/faults/scene.ts';
+import { forFaults, startLoad } from '../../support/faults/under-load.ts';
 
 const times = 20;
 const frozenMs = 60_000;
@@ -13,15 +15,20 @@ const settings = {
 
 /** Where an established manager ends up with two writable primaries on one timeline: its renewal races with the expiry. */
 describe.for(Object.entries(settings))('Consul frozen for a minute, %s settings', ([, dynamicConfig]) => {
-  let scene: Scene;
+  // Consul's minimum TTL would lengthen the fastest settings.
+  const cluster = useCluster({ ...forFaults(dynamicConfig), consulConfig: { session_ttl_min: '1s' } });
+  let writer: Writer;
   beforeAll(async () => {
-    // what "fastest" means is the agents' to say: Consul shall not slow them down
-    scene = await openScene({ dynamicConfig, consulConfig: { session_ttl_min: '1s' } });
-    await scene.begin();
+    await cluster().startAgents();
+    writer = await startLoad(cluster());
   });
-  afterAll(() => scene.close());
 
   test.for(Array.from({ length: times }, (_, index) => index + 1))('time %i', async (_time, { task }) => {
-    await play(scene, { phase: phaseNamed('leading'), fault: faultNamed('Consul frozen'), lastsMs: frozenMs }, task);
+    await play(
+      cluster(),
+      writer,
+      { phase: phaseNamed('leading'), fault: faultNamed('Consul frozen'), lastsMs: frozenMs },
+      task,
+    );
   });
 });

@@ -3,11 +3,13 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, test } from 'vitest';
+import { afterAll, beforeAll, describe, test } from 'vitest';
+import type { Writer } from '../../demo/writer.ts';
+import { useCluster } from '../../support/cluster.ts';
 import type { Fault } from '../../support/faults/faults.ts';
 import { phaseNamed } from '../../support/faults/phases.ts';
 import { play } from '../../support/faults/round.ts';
-import { openScene, type Scene } from '../../support/faults/scene.ts';
+import { forFaults, startLoad } from '../../support/faults/under-load.ts';
 
 const run = promisify(execFile);
 
@@ -22,7 +24,7 @@ const diskFull: Fault = {
   name: 'disk full',
   lastsMs: 20_000,
   exclusive: 'local',
-  begin: async ({ cluster }, victim) => {
+  begin: async (cluster, victim) => {
     const filler = join(cluster.member(victim).server.home, 'filler');
     // as much as there is, and no more
     await run('dd', ['if=/dev/zero', `of=${filler}`, 'bs=64k']).catch(() => undefined);
@@ -34,31 +36,24 @@ const diskFull: Fault = {
 };
 
 describe.runIf(mountIsAllowed)('full disks', () => {
-  let scene: Scene;
-  let failed: string | null = null;
-  const homes = (): readonly string[] => [...scene.cluster.members.values()].map(({ server }) => server.home);
+  const cluster = useCluster(forFaults());
+  let writer: Writer;
+  const homes = (): readonly string[] => [...cluster().members.values()].map(({ server }) => server.home);
 
   beforeAll(async () => {
-    scene = await openScene();
     for (const home of homes()) await mountOver(home);
-    await scene.begin();
-  });
-  beforeEach(({ skip }) => skip(failed !== null, `begins where "${failed ?? ''}" should have ended`));
-  afterEach(async ({ task }) => {
-    if (task.result?.state !== 'fail') return;
-    failed = task.name;
-    console.error(await scene.describe());
+    await cluster().startAgents();
+    writer = await startLoad(cluster());
   });
   afterAll(async () => {
     // a server that still runs there keeps its disk until it is gone
     for (const home of homes()) await run('umount', ['-l', home]);
-    await scene.close();
   });
 
   test.for(['leading', 'copy', 'copy, of its source', 'promotion', 'rewind', 'switchover, of the candidate'])(
     'during %s',
     async (phase, { task }) => {
-      await play(scene, { phase: phaseNamed(phase), fault: diskFull }, task);
+      await play(cluster(), writer, { phase: phaseNamed(phase), fault: diskFull }, task);
     },
   );
 });

@@ -1,30 +1,26 @@
-import { afterAll, afterEach, beforeEach, describe, test } from 'vitest';
+import { describe, test } from 'vitest';
+import type { Writer } from '../../demo/writer.ts';
+import { clusterForTest, useReplaceableCluster } from '../../support/cluster.ts';
 import { faults } from '../../support/faults/faults.ts';
 import { phases } from '../../support/faults/phases.ts';
 import { play } from '../../support/faults/round.ts';
-import { openScene, type Scene } from '../../support/faults/scene.ts';
+import { forFaults, startLoad } from '../../support/faults/under-load.ts';
 
 describe.each(phases.map((phase) => [phase.name, phase] as const))('during %s', (_name, phase) => {
-  let scene: Scene | null = null;
-  const end = async (): Promise<void> => {
-    await scene?.close();
-    scene = null;
-  };
-  beforeEach(async () => {
-    // What one round has left behind is where the next one begins, unless it failed.
-    if (scene !== null && !phase.isFirst) return;
-    await end();
-    scene = await openScene();
-    if (!phase.isFirst) await scene.begin();
-  });
-  afterEach(async ({ task }) => {
-    if (task.result?.state !== 'fail') return;
-    console.error(await scene?.describe());
-    await end();
-  });
-  afterAll(end);
+  const cases = faults.map((fault) => [fault.name, fault] as const);
+  if (phase.isFirst) {
+    test.for(cases)('%s', async ([, fault], { task }) => {
+      await play(await clusterForTest(forFaults()), null, { phase, fault }, task);
+    });
+    return;
+  }
 
-  test.for(faults.map((fault) => [fault.name, fault] as const))('%s', async ([, fault], { task }) => {
-    await play(scene!, { phase, fault }, task);
+  let writer: Writer;
+  const cluster = useReplaceableCluster(forFaults(), async (fresh) => {
+    await fresh.startAgents();
+    writer = await startLoad(fresh);
+  });
+  test.for(cases)('%s', async ([, fault], { task }) => {
+    await play(cluster(), writer, { phase, fault }, task);
   });
 });

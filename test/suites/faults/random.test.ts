@@ -1,8 +1,11 @@
 import process from 'node:process';
-import { afterAll, afterEach, beforeEach, describe, test } from 'vitest';
+import { afterEach, describe, test } from 'vitest';
+import type { Writer } from '../../demo/writer.ts';
+import type { SandboxCluster } from '../../sandbox/cluster.ts';
+import { useReplaceableCluster } from '../../support/cluster.ts';
 import { isCiSelection } from '../../support/extent.ts';
 import { endure } from '../../support/faults/round.ts';
-import { openScene, type Scene } from '../../support/faults/scene.ts';
+import { forFaults, startLoad } from '../../support/faults/under-load.ts';
 import { describeTrouble, exclusiveIn, someTroubles, sufferAll } from '../../support/faults/troubles.ts';
 import { Random } from '../../sim/random.ts';
 
@@ -13,39 +16,27 @@ const rounds = Number(process.env['SLOTKEEPER_FAULT_ROUNDS'] ?? (isCiSelection ?
 
 /** Several troubles at once, on any members and at any moment, in a cluster that has been through all those before. */
 describe('at random moments', () => {
-  let scene: Scene | null = null;
+  let writer: Writer;
   const read = new Map<string, number>();
-  const end = async (): Promise<void> => {
-    await scene?.close();
-    scene = null;
+  const cluster = useReplaceableCluster(forFaults(), async (fresh) => {
     read.clear();
-  };
-  beforeEach(async () => {
-    if (scene !== null) return;
-    scene = await openScene();
-    await scene.begin();
+    await fresh.startAgents();
+    writer = await startLoad(fresh);
   });
   afterEach(async ({ task }) => {
-    if (scene !== null)
-      console.info(
-        [`${task.name}: what somebody would have been woken by`, ...(await loudLines(scene, read))].join('\n'),
-      );
-    if (task.result?.state !== 'fail') return;
-    console.error(await scene?.describe());
-    await end();
+    console.info(
+      [`${task.name}: what somebody would have been woken by`, ...(await loudLines(cluster(), read))].join('\n'),
+    );
   });
-  afterAll(end);
 
   test.for(Array.from({ length: rounds }, (_, index) => first + index))('seed %i', async (seed, { task }) => {
-    const there = scene!;
-    const troubles = someTroubles(new Random(seed), there.names);
-    await endure(there, task, {
+    const troubles = someTroubles(new Random(seed), [...cluster().members.keys()]);
+    await endure(cluster(), writer, task, {
       name: { phase: `seed ${seed}`, fault: troubles.map(describeTrouble).join('; ') },
       exclusive: exclusiveIn(troubles),
-      isFirst: false,
       happen: async () => {
         const beganAtMs = performance.now();
-        await sufferAll(there, troubles);
+        await sufferAll(cluster(), troubles);
         return beganAtMs;
       },
     });
@@ -53,7 +44,7 @@ describe('at random moments', () => {
 });
 
 /** What the agents have logged at WARNING or above since the last time: each line has to be worth reading. `read`: how much was. */
-async function loudLines({ cluster }: Scene, read: Map<string, number>): Promise<readonly string[]> {
+async function loudLines(cluster: SandboxCluster, read: Map<string, number>): Promise<readonly string[]> {
   const logs = await Promise.all(
     [...cluster.members.values()].map(async ({ name, agent }) => {
       const lines = (await agent.log()).split('\n');

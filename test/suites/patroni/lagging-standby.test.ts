@@ -2,11 +2,10 @@ import { expect, test } from 'vitest';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
 import { followHint } from '../../support/hints/follow.ts';
 import { markRow } from '../../support/hints/rows.ts';
-import { editFile } from '../../support/member-file.ts';
-import { patroniOf, writeCommonFile } from '../../support/patroni/agent.ts';
 import { startBeside } from '../../support/patroni/beside.ts';
 import { typeWithPatronictl } from '../../support/patroni/ctl.ts';
 import { fetchPatroni } from '../../support/patroni/fetch.ts';
+import { managerOf, startManager } from '../../support/patroni/managers.ts';
 
 const waiting = { timeout: 60_000, interval: 500 };
 const cluster = useCluster({
@@ -20,13 +19,8 @@ const cluster = useCluster({
 test("the health checks follow Patroni's synchronous mode, and a standby beyond maximum_lag_on_failover is no successor", async () => {
   const [alpha, beta] = [cluster().member('alpha'), cluster().member('beta')];
   const patroni = await fetchPatroni();
-  const ofAlpha = patroniOf(cluster().sandbox, patroni, alpha);
   for (const member of [alpha, beta]) {
-    await writeCommonFile(member);
-    await editFile(member, (file) => {
-      delete file.ha;
-    });
-    await (member === alpha ? ofAlpha : patroniOf(cluster().sandbox, patroni, member)).start();
+    await startManager(cluster(), member.name, 'patroni');
     await expect.poll(async () => (await fetch(`${member.agent.restUrl}/health`)).status, waiting).toBe(200);
   }
   const besideAlpha = await startBeside(cluster().sandbox, alpha);
@@ -65,7 +59,7 @@ test("the health checks follow Patroni's synchronous mode, and a standby beyond 
     (JSON.parse(await cluster().consul.request('GET', '/v1/kv/service/test/status?raw')) as { optime: number }).optime;
   await expect.poll(published, waiting).toBeGreaterThanOrEqual(Number(written!.at));
 
-  await Promise.all([besideAlpha.kill(), ofAlpha.kill(), alpha.server.kill()]);
+  await Promise.all([besideAlpha.kill(), managerOf(alpha).kill(), alpha.server.kill()]);
   await expect.poll(checkOfBeta, waiting).toMatch(/Patroni may refuse beta .*allows 2 MB.*patronictl failover/);
   expect(await beta.server.isInRecovery()).toBe(true);
 

@@ -7,9 +7,8 @@ import { runAsServer } from '../../sandbox/server-user.ts';
 import { oneStandby, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { targetPrograms } from '../../support/major-upgrade.ts';
 import { editFile } from '../../support/member-file.ts';
-import { patroniOf, writeCommonFile } from '../../support/patroni/agent.ts';
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
-import { fetchPatroni } from '../../support/patroni/fetch.ts';
+import { managerOf, startManager } from '../../support/patroni/managers.ts';
 
 const waiting = { timeout: 120_000, interval: 500 };
 const orders = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
@@ -34,21 +33,14 @@ describe.each([
   });
 
   async function start(member: SandboxMember) {
-    const patroni = patroniOf(cluster().sandbox, await fetchPatroni(), member);
-    await patroni.start();
+    await startManager(cluster(), member.name, 'patroni');
     await expect.poll(async () => (await fetch(`${member.agent.restUrl}/health`)).status, waiting).toBe(200);
-    return [await startBeside(cluster().sandbox, member), patroni];
+    return [await startBeside(cluster().sandbox, member), managerOf(member)];
   }
 
   test(`the slot is ${fate}, and protection resumes`, async () => {
     const [alpha, beta] = [cluster().member('alpha'), cluster().member('beta')];
     const untilReady = () => expect.poll(() => readyMembers(alpha, 'orders'), waiting).toContain('beta');
-    for (const member of [alpha, beta]) {
-      await writeCommonFile(member);
-      await editFile(member, (file) => {
-        delete file.ha;
-      });
-    }
     const running = [await start(alpha), await start(beta)];
     await untilReady();
     await alpha.server.query(`select pg_replication_slot_advance('orders', pg_current_wal_lsn())`);

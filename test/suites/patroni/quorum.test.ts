@@ -1,28 +1,30 @@
-import { expect, onTestFinished, test } from 'vitest';
-import { MixedCluster } from '../../support/patroni/mixed.ts';
+import { expect, test } from 'vitest';
+import { clusterForTest } from '../../support/cluster.ts';
+import { untilWhole } from '../../support/managed-cluster.ts';
+import { missingOnLeader, startWriter, untilMoreRows } from '../../support/orders.ts';
+import { holdBack } from '../../support/patroni/hold-back.ts';
+import { forBothManagers, killHost, startManager, startManagers } from '../../support/patroni/managers.ts';
 import { untilQuorum } from '../../support/quorum.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
 
 test("with quorum commit, slotkeeper takes over from a dead Patroni by another Patroni's vote", async () => {
-  const mixed = await MixedCluster.open({ ttl: 20, loop_wait: 1, retry_timeout: 3, synchronous_mode: 'quorum' });
-  onTestFinished(async ({ task }) => {
-    if (task.result?.state === 'fail') console.error(await mixed.describe().catch(String));
-    await mixed.close();
-  });
-  await mixed.startAll(['patroni', 'slotkeeper', 'patroni']);
-  await mixed.beginTraffic();
-  await untilQuorum(mixed.cluster, 1, 2);
-  const release = await mixed.holdBack('gamma');
-  await mixed.untilMoreRows(100);
-  await mixed.killHost('alpha');
+  const cluster = await clusterForTest(
+    forBothManagers({ ttl: 20, loop_wait: 1, retry_timeout: 3, synchronous_mode: 'quorum' }),
+  );
+  await startManagers(cluster, ['patroni', 'slotkeeper', 'patroni']);
+  const writer = await startWriter(cluster, 'alpha');
+  await untilQuorum(cluster, 1, 2);
+  const release = await holdBack(cluster.member('gamma'));
+  await untilMoreRows(writer, 100);
+  await killHost(cluster.member('alpha'));
   release();
-  expect(await mixed.untilWhole('beta', 'gamma')).toBe('beta');
-  expect(await mixed.missing()).toEqual([]);
+  expect(await untilWhole(cluster, ['beta', 'gamma'])).toBe('beta');
+  expect(await missingOnLeader(cluster, writer.acknowledged.keys())).toEqual([]);
 
-  await mixed.start('alpha', 'slotkeeper');
-  await mixed.change('gamma', 'slotkeeper');
-  await mixed.untilWhole();
-  expect(await untilQuorum(mixed.cluster, 1, 2)).toEqual(['alpha', 'gamma']);
-  await mixed.untilMoreRows(20);
-  refereeOf(mixed.cluster).expect({ required: ['oneWritable', 'rowsKept'] });
+  await startManager(cluster, 'alpha', 'slotkeeper');
+  await startManager(cluster, 'gamma', 'slotkeeper');
+  await untilWhole(cluster);
+  expect(await untilQuorum(cluster, 1, 2)).toEqual(['alpha', 'gamma']);
+  await untilMoreRows(writer, 20);
+  refereeOf(cluster).expect({ required: ['oneWritable', 'rowsKept'] });
 });

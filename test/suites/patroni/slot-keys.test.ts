@@ -1,24 +1,20 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { slotsOn, timeoutMs } from '../../support/cluster-state.ts';
+import { clusterForTest } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { membersExcept, untilWhole } from '../../support/managed-cluster.ts';
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
-import { MixedCluster } from '../../support/patroni/mixed.ts';
-
-let mixed: MixedCluster;
-
-beforeAll(async () => {
-  const postgresql = { use_slots: true, parameters: { wal_level: 'logical' } };
-  const document = { ttl: 20, loop_wait: 1, retry_timeout: 3, ignore_slots: [{ type: 'logical' }], postgresql };
-  mixed = await MixedCluster.open(document, 17);
-  await mixed.startAll(['patroni', 'patroni', 'patroni']);
-}, 240_000);
-afterAll(() => mixed.close());
+import { forBothManagers, killHost, startManagers } from '../../support/patroni/managers.ts';
 
 test('beside Patroni a slot key declares a logical slot, and Patroni is not disturbed', async () => {
-  const { cluster } = mixed;
-  const leader = await mixed.untilWhole();
+  const postgresql = { use_slots: true, parameters: { wal_level: 'logical' } };
+  const document = { ttl: 20, loop_wait: 1, retry_timeout: 3, ignore_slots: [{ type: 'logical' }], postgresql };
+  const cluster = await clusterForTest(forBothManagers(document, 17));
+  await startManagers(cluster, ['patroni', 'patroni', 'patroni']);
+  const leader = await untilWhole(cluster);
   const before = (await cluster.read()).config?.modifyIndex;
-  for (const name of mixed.names) await startBeside(mixed.sandbox, cluster.member(name), '--ha', 'observe');
+  for (const name of cluster.members.keys())
+    await startBeside(cluster.sandbox, cluster.member(name), '--ha', 'observe');
   const values = {
     '': '',
     orders: '{"database":"postgres","plugin":"test_decoding"}',
@@ -44,8 +40,8 @@ test('beside Patroni a slot key declares a logical slot, and Patroni is not dist
     'config/slots/orders accepted',
   ]);
   expect(config?.modifyIndex).toBe(before);
-  await mixed.killHost(leader);
-  const others = mixed.names.filter((name) => name !== leader);
+  await killHost(cluster.member(leader));
+  const others = membersExcept(cluster, leader);
   const next = await eventually(
     async () => {
       const holder = (await cluster.read()).leader?.value;
@@ -61,4 +57,4 @@ test('beside Patroni a slot key declares a logical slot, and Patroni is not dist
     },
   );
   expect((await slotsOn(cluster.member(next).server)).has('orders')).toBe(true);
-}, 240_000);
+});

@@ -8,9 +8,10 @@ import { freePort } from '../../sandbox/ports.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import type { Sandbox, SandboxProcess } from '../../sandbox/processes.ts';
 import { resolveCommand, runAsServer } from '../../sandbox/server-user.ts';
+import { logFileOf } from '../cluster.ts';
 import { eventually } from '../eventually.ts';
 import { editFile } from '../member-file.ts';
-import { toolLog, type Tools } from './observed.ts';
+import type { Tools } from './tool-failover.ts';
 
 const autoctl = resolveCommand('pg_autoctl');
 const timeoutMs = 120_000;
@@ -28,14 +29,15 @@ export async function startAutoctl(sandbox: Sandbox, members: readonly SandboxMe
   const monitor = await startMonitor(sandbox, first.server);
   for (const { server } of members) await server.stop();
   const tools = new Map<string, SandboxProcess>();
-  for (const { name, server } of members) {
+  for (const member of members) {
+    const { name, server } = member;
     // It makes its standbys itself.
     if (server !== first.server) await rm(server.dataDir, { recursive: true });
     const place = [`--pgdata=${server.dataDir}`, `--pgctl=${join(server.binDir, 'pg_ctl')}`];
     const address = [`--pgport=${server.port}`, '--pghost=127.0.0.1', '--username=postgres', `--name=${name}`];
     const words = ['create', 'postgres', ...place, ...address, `--monitor=${monitor}`, ...common];
     await runAsServer(autoctl ?? '', words, server.home);
-    tools.set(name, await run(sandbox, { name, home: server.home, dataDir: server.dataDir }));
+    tools.set(name, await run(sandbox, server, logFileOf(member, 'pg_autoctl')));
     await eventually(() => server.isInRecovery().then(() => true), { what: `${name} to run`, timeoutMs });
   }
   await untilSettled(monitor, members.length);
@@ -91,23 +93,20 @@ async function startMonitor(sandbox: Sandbox, { binDir }: PostgresServer): Promi
   const [dataDir, port] = [join(home, 'data'), await freePort()];
   const place = [`--pgdata=${dataDir}`, `--pgctl=${join(binDir, 'pg_ctl')}`, `--pgport=${port}`];
   await runAsServer(autoctl ?? '', ['create', 'monitor', ...place, ...common], home);
-  const monitor = await run(sandbox, { name: 'monitor', home, dataDir });
-  // Its health check worker can outlive a postmaster that is killed.
-  sandbox.atClose(async () => {
-    await monitor.stop();
-  });
+  await run(sandbox, { name: 'monitor', home, dataDir }, join(home, 'pg_autoctl.log'));
   return `postgres://autoctl_node@127.0.0.1:${port}/pg_auto_failover?sslmode=disable`;
 }
 
 function run(
   sandbox: Sandbox,
   { name, home, dataDir }: { readonly name: string; readonly home: string; readonly dataDir: string },
+  logFile: string,
 ): Promise<SandboxProcess> {
   return sandbox.spawn({
     name: `autoctl-${name}`,
     command: autoctl ?? '',
     args: ['run', `--pgdata=${dataDir}`],
-    logFile: toolLog({ home }),
+    logFile,
     cwd: home,
     user: 'server',
     env: { HOME: home },

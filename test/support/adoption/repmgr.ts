@@ -2,9 +2,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeOwned } from '../../sandbox/base-backup.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
-import type { Sandbox, SandboxProcess } from '../../sandbox/processes.ts';
+import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { runAsServer } from '../../sandbox/server-user.ts';
-import { toolLog, type Tools } from './observed.ts';
+import { logFileOf, type ClusterUnderTest } from '../cluster.ts';
+import type { Tools } from './tool-failover.ts';
 
 /** Whether the package `postgresql-<major>-repmgr` is installed for these binaries. */
 export function hasRepmgr(binDir: string): boolean {
@@ -12,7 +13,8 @@ export function hasRepmgr(binDir: string): boolean {
 }
 
 /** repmgr over servers that stream already: registered, and each with a repmgrd that promotes by itself. */
-export async function startRepmgr(sandbox: Sandbox, servers: readonly PostgresServer[]): Promise<Tools> {
+export async function startRepmgr({ sandbox, members }: ClusterUnderTest): Promise<Tools> {
+  const servers = [...members.values()].map(({ server }) => server);
   const [primary] = servers;
   await primary?.query('create database repmgr');
   for (const [index, server] of servers.entries()) await writeOwned(configFile(server), configOf(server, index + 1));
@@ -21,14 +23,15 @@ export async function startRepmgr(sandbox: Sandbox, servers: readonly PostgresSe
     await runAsServer(join(server.binDir, 'repmgr'), ['-f', configFile(server), ...words, '--force'], server.home);
   }
   const daemons = new Map<string, SandboxProcess>();
-  for (const server of servers) {
+  for (const member of members.values()) {
+    const { server } = member;
     daemons.set(
       server.name,
       await sandbox.spawn({
         name: `repmgrd-${server.name}`,
         command: join(server.binDir, 'repmgrd'),
         args: ['-f', configFile(server), '--daemonize=false', '--no-pid-file'],
-        logFile: toolLog(server),
+        logFile: logFileOf(member, 'repmgrd'),
         cwd: server.home,
         user: 'server',
       }),

@@ -2,8 +2,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Consumer } from '../../demo/consumer.ts';
 import { longestGapMs, type Writer } from '../../demo/writer.ts';
-import type { PostgresServer } from '../../sandbox/postgres-server.ts';
+import type { ClusterUnderTest } from '../cluster.ts';
 import { eventually } from '../eventually.ts';
+import { rowsOn } from '../orders.ts';
 import { failuresOf, judge } from '../verdict/verdict.ts';
 
 /** What came of one stage of a change that people make to a cluster under load. */
@@ -22,9 +23,6 @@ export interface Stage {
 export interface Traffic {
   readonly writer: Writer;
   readonly consumer: Consumer;
-  readonly servers: readonly PostgresServer[];
-  /** The numbers of all rows that the primary has. */
-  readonly rows: () => Promise<ReadonlySet<number>>;
   /** The consumer's slot was made after this row. */
   readonly lastBeforeSlot: number;
 }
@@ -34,15 +32,19 @@ const catchUpMs = 60_000;
 
 /** Counts over the stages of a change what it cost: rows, restarts, and time without a write. */
 export class StageBook {
-  readonly stages: Stage[] = [];
+  readonly #cluster: ClusterUnderTest;
   readonly #traffic: Traffic;
   readonly #starts = new Map<string, Set<string>>();
-  readonly #timer: NodeJS.Timeout;
 
-  constructor(traffic: Traffic) {
+  constructor(cluster: ClusterUnderTest, traffic: Traffic) {
+    this.#cluster = cluster;
     this.#traffic = traffic;
     // Often enough to see each run of a server: none is over in so short a time.
-    this.#timer = setInterval(() => this.#noteStarts(), 20);
+    const timer = setInterval(() => this.#noteStarts(), 20);
+    cluster.sandbox.atClose(() => {
+      clearInterval(timer);
+      return Promise.resolve();
+    });
     this.#noteStarts();
   }
 
@@ -53,7 +55,7 @@ export class StageBook {
     const startsBefore = this.#countStarts();
     await work();
     const acknowledged = [...writer.acknowledged.keys()].map((id) => ({ id }));
-    const kept = await this.#traffic.rows();
+    const kept = await rowsOn(this.#cluster);
     const failures = (): readonly string[] => {
       const consumers = [{ slot: consumer.slot, received: consumer.rows, firstRow: this.#traffic.lastBeforeSlot + 1 }];
       return failuresOf(judge({ tables: [{ acknowledged, kept, consumers }] }));
@@ -64,7 +66,7 @@ export class StageBook {
       intervalMs: 200,
     }).catch(() => undefined);
     const startsAfter = this.#countStarts();
-    const names = this.#traffic.servers.map(({ name }) => name);
+    const names = [...this.#cluster.members.keys()];
     const stage: Stage = {
       title,
       acknowledged: [...writer.acknowledged.values()].filter((atMs) => atMs >= fromMs).length,
@@ -72,13 +74,8 @@ export class StageBook {
       restarts: Object.fromEntries(names.map((name) => [name, (startsAfter[name] ?? 0) - (startsBefore[name] ?? 0)])),
       longestGapMs: longestGapMs(writer.acknowledged, fromMs),
     };
-    this.stages.push(stage);
     console.info(stageLine(stage));
     return stage;
-  }
-
-  close(): void {
-    clearInterval(this.#timer);
   }
 
   #countStarts(): Readonly<Record<string, number>> {
@@ -86,8 +83,8 @@ export class StageBook {
   }
 
   #noteStarts(): void {
-    for (const { name, dataDir } of this.#traffic.servers) {
-      const start = postmasterStart(dataDir);
+    for (const { name, server } of this.#cluster.members.values()) {
+      const start = postmasterStart(server.dataDir);
       if (start === null) continue;
       const known = this.#starts.get(name) ?? new Set();
       this.#starts.set(name, known.add(start));

@@ -2,13 +2,13 @@ import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { childrenOf, commandLineOf, signalProcess } from '../../sandbox/system.ts';
 import type { Acceptance } from '../verdict/witness.ts';
-import type { Scene } from './scene.ts';
+import type { ClusterUnderTest } from '../cluster.ts';
 
 /** Something bad that happens to a member, or to Consul. */
 export interface Fault {
   readonly name: string;
   /** Resolves to what ends it. */
-  readonly begin: (scene: Scene, victim: string) => Promise<() => Promise<void>>;
+  readonly begin: (cluster: ClusterUnderTest, victim: string) => Promise<() => Promise<void>>;
   /** How long it lasts. */
   readonly lastsMs: number;
   /** What no two servers do at once meanwhile. A lifeline that hangs stops nobody: what then holds is synchronous mode. */
@@ -25,7 +25,7 @@ export const faults: readonly Fault[] = [
     name: 'agent killed',
     lastsMs: restartMs,
     exclusive: 'local',
-    begin: async ({ cluster }, victim) => {
+    begin: async (cluster, victim) => {
       const { agent } = cluster.member(victim);
       await agent.kill();
       return () => agent.start();
@@ -35,15 +35,15 @@ export const faults: readonly Fault[] = [
     name: 'agent frozen',
     lastsMs: longMs,
     exclusive: 'local',
-    begin: ({ cluster }, victim) => Promise.resolve(freeze([cluster.member(victim).agent.process().pid])),
+    begin: (cluster, victim) => Promise.resolve(freeze([cluster.member(victim).agent.process().pid])),
   },
   {
     name: 'server killed',
     lastsMs: restartMs,
     exclusive: 'local',
-    begin: async (scene, victim) => {
+    begin: async (cluster, victim) => {
       // the postmaster, or the program that is at work on the data; what it started finds out by itself
-      for (const pid of await mainProcesses(scene, victim)) signalProcess(pid, 'SIGKILL');
+      for (const pid of await mainProcesses(cluster, victim)) signalProcess(pid, 'SIGKILL');
       return () => Promise.resolve();
     },
   },
@@ -51,16 +51,16 @@ export const faults: readonly Fault[] = [
     name: 'server frozen',
     lastsMs: longMs,
     exclusive: 'local',
-    begin: async (scene, victim) => freeze(await mainProcesses(scene, victim)),
+    begin: async (cluster, victim) => freeze(await mainProcesses(cluster, victim)),
   },
   {
     name: 'agent and server killed',
     lastsMs: restartMs,
     exclusive: 'local',
-    begin: async (scene, victim) => {
-      const { agent } = scene.cluster.member(victim);
+    begin: async (cluster, victim) => {
+      const { agent } = cluster.member(victim);
       const killed = agent.kill();
-      for (const pid of await allProcesses(scene, victim)) signalProcess(pid, 'SIGKILL');
+      for (const pid of await allProcesses(cluster, victim)) signalProcess(pid, 'SIGKILL');
       await killed;
       return () => agent.start();
     },
@@ -69,17 +69,17 @@ export const faults: readonly Fault[] = [
     name: 'agent and server frozen',
     lastsMs: longMs,
     exclusive: 'local',
-    begin: async (scene, victim) => {
-      const { pid } = scene.cluster.member(victim).agent.process();
-      return freeze([pid, ...(await allProcesses(scene, victim))]);
+    begin: async (cluster, victim) => {
+      const { pid } = cluster.member(victim).agent.process();
+      return freeze([pid, ...(await allProcesses(cluster, victim))]);
     },
   },
   {
     name: 'agent and lifeline frozen',
     lastsMs: longMs,
     exclusive: 'acknowledged',
-    begin: async (scene, victim) => {
-      const { pid } = scene.cluster.member(victim).agent.process();
+    begin: async (cluster, victim) => {
+      const { pid } = cluster.member(victim).agent.process();
       return freeze([pid, ...(await lifelinesOf(pid))]);
     },
   },
@@ -87,17 +87,17 @@ export const faults: readonly Fault[] = [
     name: 'machine frozen',
     lastsMs: longMs,
     exclusive: 'acknowledged',
-    begin: async (scene, victim) => {
-      const { pid } = scene.cluster.member(victim).agent.process();
-      return freeze([pid, ...(await lifelinesOf(pid)), ...(await allProcesses(scene, victim))]);
+    begin: async (cluster, victim) => {
+      const { pid } = cluster.member(victim).agent.process();
+      return freeze([pid, ...(await lifelinesOf(pid)), ...(await allProcesses(cluster, victim))]);
     },
   },
   {
     name: 'cut off from Consul, silently',
     lastsMs: longMs,
     exclusive: 'local',
-    begin: (scene, victim) => {
-      const network = scene.network(victim);
+    begin: (cluster, victim) => {
+      const network = cluster.proxyOf(victim);
       network.blackHole();
       return Promise.resolve(() => network.heal());
     },
@@ -106,8 +106,8 @@ export const faults: readonly Fault[] = [
     name: "Consul's answers get lost",
     lastsMs: longMs,
     exclusive: 'local',
-    begin: (scene, victim) => {
-      const network = scene.network(victim);
+    begin: (cluster, victim) => {
+      const network = cluster.proxyOf(victim);
       network.blackHole('to client');
       return Promise.resolve(() => network.heal());
     },
@@ -116,8 +116,8 @@ export const faults: readonly Fault[] = [
     name: 'cut off from Consul, with resets',
     lastsMs: longMs,
     exclusive: 'local',
-    begin: async (scene, victim) => {
-      const network = scene.network(victim);
+    begin: async (cluster, victim) => {
+      const network = cluster.proxyOf(victim);
       await network.refuse();
       return () => network.heal();
     },
@@ -126,8 +126,8 @@ export const faults: readonly Fault[] = [
     name: 'Consul far away',
     lastsMs: longMs,
     exclusive: 'local',
-    begin: (scene, victim) => {
-      const network = scene.network(victim);
+    begin: (cluster, victim) => {
+      const network = cluster.proxyOf(victim);
       network.delay(1_000);
       return Promise.resolve(() => network.heal());
     },
@@ -136,7 +136,7 @@ export const faults: readonly Fault[] = [
     name: 'Consul killed',
     lastsMs: restartMs,
     exclusive: 'local',
-    begin: async ({ cluster: { consul } }) => {
+    begin: async ({ consul }) => {
       await consul.kill();
       return () => consul.start();
     },
@@ -145,7 +145,7 @@ export const faults: readonly Fault[] = [
     name: 'Consul frozen',
     lastsMs: longMs,
     exclusive: 'local',
-    begin: ({ cluster: { consul } }) => {
+    begin: ({ consul }) => {
       consul.freeze();
       return Promise.resolve(() => {
         consul.thaw();
@@ -162,14 +162,19 @@ export function faultNamed(name: string): Fault {
 }
 
 /** The fault as long as it lasts, and its end. */
-export async function suffer(fault: Fault, scene: Scene, victim: string, lastsMs = fault.lastsMs): Promise<void> {
-  const end = await fault.begin(scene, victim);
+export async function suffer(
+  fault: Fault,
+  cluster: ClusterUnderTest,
+  victim: string,
+  lastsMs = fault.lastsMs,
+): Promise<void> {
+  const end = await fault.begin(cluster, victim);
   await delay(lastsMs);
   await end();
 }
 
 /** The postmaster; else the program that makes, copies or rewinds the data; else nothing runs. */
-async function mainProcesses({ cluster }: Scene, victim: string): Promise<readonly number[]> {
+async function mainProcesses(cluster: ClusterUnderTest, victim: string): Promise<readonly number[]> {
   const { server } = cluster.member(victim);
   const postmaster = await server.postmasterPid();
   if (postmaster !== undefined) return [postmaster];
@@ -177,8 +182,8 @@ async function mainProcesses({ cluster }: Scene, victim: string): Promise<readon
   return program > 1 && (await commandLineOf(program)).includes(server.dataDir) ? [program] : [];
 }
 
-async function allProcesses(scene: Scene, victim: string): Promise<readonly number[]> {
-  const main = await mainProcesses(scene, victim);
+async function allProcesses(cluster: ClusterUnderTest, victim: string): Promise<readonly number[]> {
+  const main = await mainProcesses(cluster, victim);
   const children = await Promise.all(main.map(childrenOf));
   return [...main, ...children.flat()];
 }

@@ -4,7 +4,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { leaderName } from '../../../src/domain/cluster.ts';
 import { signalProcess } from '../../sandbox/system.ts';
 import { encodeFailover } from '../../../src/consul/codec/lead.ts';
-import type { Scene } from './scene.ts';
+import type { ClusterUnderTest } from '../cluster.ts';
+import { membersExcept, untilStandbysAreSynchronous } from '../managed-cluster.ts';
+import { untilProtected } from './under-load.ts';
 
 /** A time in the life of a cluster in which a fault may come. */
 export interface Phase {
@@ -12,7 +14,7 @@ export interface Phase {
   /** Whether the cluster is made in it, from empty folders. */
   readonly isFirst: boolean;
   /** Brings the cluster there. Resolves within milliseconds of the moment. */
-  readonly reach: (scene: Scene) => Promise<Reached>;
+  readonly reach: (cluster: ClusterUnderTest) => Promise<Reached>;
 }
 
 export interface Reached {
@@ -28,15 +30,16 @@ export const phases: readonly Phase[] = [
   {
     name: 'leading',
     isFirst: false,
-    reach: async (scene) => ({ victim: await settled(scene), restore: nothing }),
+    reach: async (cluster) => ({ victim: await settled(cluster), restore: nothing }),
   },
   {
     name: 'bootstrap',
     isFirst: true,
-    reach: async (scene) => {
+    reach: async (cluster) => {
       // Not waited for: one of them is at work before the last is there. One that is killed does not come up, as it should.
-      const started = Promise.allSettled([...scene.cluster.members.values()].map(({ agent }) => agent.start()));
-      const atWork = (): string | undefined => scene.names.find((name) => isAtWork(scene, name, 'bootstrap'));
+      const started = Promise.allSettled([...cluster.members.values()].map(({ agent }) => agent.start()));
+      const atWork = (): string | undefined =>
+        [...cluster.members.keys()].find((name) => isAtWork(cluster, name, 'bootstrap'));
       const victim = await moment('a member to bootstrap', atWork);
       return { victim, restore: () => started.then(() => undefined) };
     },
@@ -44,28 +47,28 @@ export const phases: readonly Phase[] = [
   {
     name: 'copy',
     isFirst: false,
-    reach: async (scene) => {
-      const [victim] = await copying(scene);
+    reach: async (cluster) => {
+      const [victim] = await copying(cluster);
       return { victim, restore: nothing };
     },
   },
   {
     name: 'copy, of its source',
     isFirst: false,
-    reach: async (scene) => {
-      const [, victim] = await copying(scene);
+    reach: async (cluster) => {
+      const [, victim] = await copying(cluster);
       return { victim, restore: nothing };
     },
   },
   {
     name: 'promotion',
     isFirst: false,
-    reach: async (scene) => {
-      const old = await settled(scene);
-      const { agent, server } = scene.cluster.member(old);
+    reach: async (cluster) => {
+      const old = await settled(cluster);
+      const { agent, server } = cluster.member(old);
       await Promise.all([agent.kill(), server.kill()]);
       const victim = await moment('another leader', async () => {
-        const leader = leaderName(await scene.cluster.read());
+        const leader = leaderName(await cluster.read());
         return leader === null || leader === old ? undefined : leader;
       });
       return { victim, restore: () => agent.start() };
@@ -74,30 +77,30 @@ export const phases: readonly Phase[] = [
   {
     name: 'rewind',
     isFirst: false,
-    reach: async (scene) => {
-      const old = await settled(scene);
-      const { agent, server } = scene.cluster.member(old);
-      await diverge(scene, old);
+    reach: async (cluster) => {
+      const old = await settled(cluster);
+      const { agent, server } = cluster.member(old);
+      await diverge(cluster, old);
       await Promise.all([agent.kill(), server.kill()]);
-      await scene.untilWhole(...scene.names.filter((name) => name !== old));
+      await untilProtected(cluster, membersExcept(cluster, old));
       await agent.start();
-      await moment(`${old} to be rewound`, () => isAtWork(scene, server.name, 'rewind') || undefined);
+      await moment(`${old} to be rewound`, () => isAtWork(cluster, server.name, 'rewind') || undefined);
       return { victim: old, restore: nothing };
     },
   },
   {
     name: 'switchover, of the old leader',
     isFirst: false,
-    reach: async (scene) => {
-      const { leader } = await switchingOver(scene);
+    reach: async (cluster) => {
+      const { leader } = await switchingOver(cluster);
       return { victim: leader, restore: nothing };
     },
   },
   {
     name: 'switchover, of the candidate',
     isFirst: false,
-    reach: async (scene) => {
-      const { candidate } = await switchingOver(scene);
+    reach: async (cluster) => {
+      const { candidate } = await switchingOver(cluster);
       return { victim: candidate, restore: nothing };
     },
   },
@@ -110,26 +113,26 @@ export function phaseNamed(name: string): Phase {
 }
 
 /** The leader of a cluster in which nothing is going on. */
-async function settled(scene: Scene): Promise<string> {
-  const leader = await scene.untilWhole();
-  await scene.untilSynchronous();
+async function settled(cluster: ClusterUnderTest): Promise<string> {
+  const leader = await untilProtected(cluster);
+  await untilStandbysAreSynchronous(cluster);
   return leader;
 }
 
 /** Resolves to the standby that is being copied anew, and to its source, in the middle of it. */
-async function copying(scene: Scene): Promise<readonly [string, string]> {
-  const leader = await settled(scene);
-  const standby = scene.names.find((name) => name !== leader) ?? '';
-  const { agent, server } = scene.cluster.member(standby);
+async function copying(cluster: ClusterUnderTest): Promise<readonly [string, string]> {
+  const leader = await settled(cluster);
+  const [standby = ''] = membersExcept(cluster, leader);
+  const { agent, server } = cluster.member(standby);
   await fetch(`${agent.restUrl}/reinitialize`, { method: 'POST', signal: AbortSignal.timeout(5_000) });
   await moment(`${standby} to be copied`, () => {
-    return (isAtWork(scene, standby, 'clone') && existsSync(`${server.dataDir}/base`)) || undefined;
+    return (isAtWork(cluster, standby, 'clone') && existsSync(`${server.dataDir}/base`)) || undefined;
   });
   return [standby, leader];
 }
 
 /** WAL that nobody else has: a server that dies with it has to be rewound. */
-async function diverge({ cluster }: Scene, leader: string): Promise<void> {
+async function diverge(cluster: ClusterUnderTest, leader: string): Promise<void> {
   const { server } = cluster.member(leader);
   await server.withClient(async (client) => {
     const { rows } = await client.query<{ pid: number }>('select pid from pg_stat_replication');
@@ -141,13 +144,15 @@ async function diverge({ cluster }: Scene, leader: string): Promise<void> {
 }
 
 /** Resolves when the old leader's server is being stopped, or stopped already, for the sake of the switchover. */
-async function switchingOver(scene: Scene): Promise<{ readonly leader: string; readonly candidate: string }> {
-  const leader = await settled(scene);
-  const { client, keys } = scene.cluster;
-  const { sync } = await scene.cluster.read();
+async function switchingOver(
+  cluster: ClusterUnderTest,
+): Promise<{ readonly leader: string; readonly candidate: string }> {
+  const leader = await settled(cluster);
+  const { client, keys } = cluster;
+  const { sync } = await cluster.read();
   const candidate = sync?.value?.standbys[0] ?? '';
   const value = encodeFailover({ leader, candidate, scheduledAt: null, force: true });
-  const { dataDir } = scene.cluster.member(leader).server;
+  const { dataDir } = cluster.member(leader).server;
   const before = await readFile(`${dataDir}/postmaster.pid`, 'utf8');
   await client.transact([{ verb: 'set', key: keys.failover, value }], AbortSignal.timeout(5_000));
   await moment(`${leader} to be stopped`, async () => {
@@ -158,8 +163,8 @@ async function switchingOver(scene: Scene): Promise<{ readonly leader: string; r
   return { leader, candidate };
 }
 
-function isAtWork(scene: Scene, member: string, work: 'bootstrap' | 'clone' | 'rewind'): boolean {
-  const mark = `${scene.cluster.member(member).server.dataDir}.slotkeeper-unfinished`;
+function isAtWork(cluster: ClusterUnderTest, member: string, work: 'bootstrap' | 'clone' | 'rewind'): boolean {
+  const mark = `${cluster.member(member).server.dataDir}.slotkeeper-unfinished`;
   return existsSync(mark) && readFileSync(mark, 'utf8').includes(work);
 }
 

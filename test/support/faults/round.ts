@@ -1,8 +1,10 @@
 import { expect, type TestContext } from 'vitest';
-import { longestGapMs } from '../../demo/writer.ts';
+import { longestGapMs, type Writer } from '../../demo/writer.ts';
 import { suffer, type Fault } from './faults.ts';
 import type { Phase } from './phases.ts';
-import { recoveryMs, type Scene } from './scene.ts';
+import { recoveryMs, startLoad, untilProtected } from './under-load.ts';
+import type { ClusterUnderTest } from '../cluster.ts';
+import { untilMoreRows } from '../orders.ts';
 import type { Acceptance } from '../verdict/witness.ts';
 import { refereeOf } from '../verdict/referee.ts';
 
@@ -32,15 +34,19 @@ export interface Round {
 }
 
 /** One fault in one phase, and what has to be so meanwhile and afterwards (`endure`). */
-export async function play(scene: Scene, { phase, fault, lastsMs }: Round, task: TestContext['task']): Promise<void> {
-  await endure(scene, task, {
+export async function play(
+  cluster: ClusterUnderTest,
+  writer: Writer | null,
+  { phase, fault, lastsMs }: Round,
+  task: TestContext['task'],
+): Promise<void> {
+  await endure(cluster, writer, task, {
     name: { phase: phase.name, fault: fault.name },
     exclusive: fault.exclusive,
-    isFirst: phase.isFirst,
     happen: async () => {
-      const { victim, restore } = await phase.reach(scene);
+      const { victim, restore } = await phase.reach(cluster);
       const beganAtMs = performance.now();
-      await suffer(fault, scene, victim, lastsMs);
+      await suffer(fault, cluster, victim, lastsMs);
       await restore();
       return beganAtMs;
     },
@@ -50,18 +56,21 @@ export async function play(scene: Scene, { phase, fault, lastsMs }: Round, task:
 export interface Ordeal {
   readonly name: Pick<FaultFigures, 'phase' | 'fault'>;
   readonly exclusive: Acceptance;
-  /** Whether the cluster is made in it, so that there are no clients yet. */
-  readonly isFirst: boolean;
   /** Resolves to when it began, once it is over. */
   readonly happen: () => Promise<number>;
 }
 
 /**
  * One server at a time accepts writes all the while; afterwards the cluster is whole again by itself, no acknowledged write is
- * lost, and the consumer gets every row.
+ * lost, and the consumer gets every row. `writer` is null if the cluster is built during the ordeal; the load then starts afterwards.
  */
-export async function endure(scene: Scene, task: TestContext['task'], ordeal: Ordeal): Promise<void> {
-  const referee = refereeOf(scene.cluster);
+export async function endure(
+  cluster: ClusterUnderTest,
+  writer: Writer | null,
+  task: TestContext['task'],
+  ordeal: Ordeal,
+): Promise<void> {
+  const referee = refereeOf(cluster);
   referee.probeWith(ordeal.exclusive);
   referee.expect({
     required: ['oneWritable', 'rowsKept', 'missesRecorded'],
@@ -72,12 +81,11 @@ export async function endure(scene: Scene, task: TestContext['task'], ordeal: Or
   });
   const beganAtMs = await ordeal.happen();
   const endedAtMs = performance.now();
-  if (ordeal.isFirst) await scene.beginTraffic();
-  await scene.untilWhole();
+  const load = writer ?? (await startLoad(cluster));
+  await untilProtected(cluster);
   const wholeMs = performance.now() - endedAtMs;
-  await scene.untilMoreRows(50);
-  const gapMs = ordeal.isFirst ? null : longestGapMs(scene.writer.acknowledged, beganAtMs);
+  await untilMoreRows(load, 50);
+  const gapMs = writer === null ? null : longestGapMs(writer.acknowledged, beganAtMs);
   task.meta.fault = { ...ordeal.name, gapMs, wholeMs, writers: referee.runs().length };
-  // Within the test, so that the suite prints the logs and replaces the scene after a failure.
   expect((await referee.rule()).failures).toEqual([]);
 }

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Random } from '../../sim/random.ts';
 import { type Fault, faults, suffer } from './faults.ts';
 import { operatorActions } from './operator.ts';
-import type { Scene } from './scene.ts';
+import type { ClusterUnderTest } from '../cluster.ts';
 import type { Acceptance } from '../verdict/witness.ts';
 
 /** Something that happens at a random moment; several of them overlap. */
@@ -39,11 +39,11 @@ export function exclusiveIn(troubles: readonly Trouble[]): Acceptance {
 }
 
 /** Resolves when all of them are over. */
-export async function sufferAll(scene: Scene, troubles: readonly Trouble[]): Promise<void> {
+export async function sufferAll(cluster: ClusterUnderTest, troubles: readonly Trouble[]): Promise<void> {
   await Promise.all(
     troubles.map(async ({ fault, victim, atMs, lastsMs }) => {
       await delay(atMs);
-      await suffer(fault, scene, victim, lastsMs);
+      await suffer(fault, cluster, victim, lastsMs);
     }),
   );
 }

@@ -5,12 +5,13 @@ import type { Method } from '../../../../src/domain/slot.ts';
 import { Consumer } from '../../../demo/consumer.ts';
 import type { SandboxCluster } from '../../../sandbox/cluster.ts';
 import { timeoutMs, untilReady } from '../../../support/cluster-state.ts';
-import { cascade, oneStandby, slotkeeper, useCluster } from '../../../support/cluster.ts';
+import { cascade, clusterForTest, oneStandby, slotkeeper, useCluster } from '../../../support/cluster.ts';
 import { drill, type DrillPlace } from '../../../support/drill/command.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { untilWhole } from '../../../support/managed-cluster.ts';
+import { startWriter } from '../../../support/orders.ts';
 import { readyMembers, startBeside } from '../../../support/patroni/beside.ts';
-import { MixedCluster } from '../../../support/patroni/mixed.ts';
+import { forBothManagers, startManagers } from '../../../support/patroni/managers.ts';
 import { overlappingTransactions } from '../../../support/transactions.ts';
 
 const orders = { type: 'logical', database: 'postgres', plugin: 'pgoutput' };
@@ -113,14 +114,15 @@ describe('ha: manage', () => {
 
 test('beside Patroni it is identical', { timeout: 300_000 }, async () => {
   const postgresql = { use_slots: true, parameters: { wal_level: 'logical' } };
-  const mixed = await MixedCluster.open({ loop_wait: 1, ignore_slots: [{ type: 'logical' }], postgresql }, 17);
-  onTestFinished(() => mixed.close());
-  const { cluster, sandbox } = mixed;
-  await mixed.startAll(['patroni', 'patroni', 'patroni']);
-  await mixed.beginTraffic();
-  const leader = cluster.member(await mixed.untilWhole());
+  const cluster = await clusterForTest(
+    forBothManagers({ loop_wait: 1, ignore_slots: [{ type: 'logical' }], postgresql }, 17),
+  );
+  const { sandbox } = cluster;
+  await startManagers(cluster, ['patroni', 'patroni', 'patroni']);
+  await startWriter(cluster, 'alpha');
+  const leader = cluster.member(await untilWhole(cluster));
   for (const member of cluster.members.values()) await startBeside(sandbox, member, '--ha', 'observe');
-  await leader.server.query('create publication feed for table orders');
+  await leader.server.query('alter publication orders rename to feed');
   await leader.server.query(`select pg_create_logical_replication_slot('orders', 'pgoutput')`);
   startConsumer(cluster);
   const standby = await eventually(async () => (await readyMembers(leader, 'orders'))[0], {
