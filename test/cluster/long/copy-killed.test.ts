@@ -1,6 +1,10 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import process from 'node:process';
+import { setTimeout as delay } from 'node:timers/promises';
+import { beforeAll, describe, expect, test } from 'vitest';
+import type { PostgresServer } from '../../sandbox/postgres-server.ts';
+import { Random } from '../../sim/random.ts';
 import { memberSlots, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { startedAt, untilLeads, untilReady, untilSlots, untilSynchronous } from '../../support/cluster-state.ts';
 import { copyMoments, downtimesOf, overlaps, untilMoment, type CopyMoment } from '../../support/copy-moments.ts';
@@ -15,45 +19,59 @@ const moments: readonly CopyMoment[] = [
   copyMoments.starting,
 ];
 
+const randomRounds = 20;
+/** From the turn that is taken to the server that runs again, with some room on both sides. */
+const longestCopyMs = 1_500;
+const seed = Number(process.env['SLOTKEEPER_TEST_SEED'] ?? Date.now() % 1_000_000);
+
 /**
  * The agent of whichever standby has the turn is killed in the middle of its copy and started again: its server comes
  * up with the slot or without it, gets it in the end, and never are two standbys down at once.
+ * `test/integration/long/copy-killed.test.ts` checks the files after each single step.
  */
 describe.each(clusterMajors())('an agent killed during a file copy, PostgreSQL %i', (major) => {
   const cluster = useCluster({ members: twoStandbys, major });
   const serverOf = (name: string) => cluster().member(name).server;
   const standbys = ['beta', 'gamma'];
   const made: string[] = [];
-  const fileCopy = { method: 'file_copy' };
 
-  async function declare(slot: string): Promise<void> {
-    made.push(slot);
+  function declare(names: readonly string[]): Promise<void> {
     const slots: Record<string, unknown> = memberSlots(cluster());
-    for (const name of made) slots[name] = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
-    await cluster().configure({ slots, failover_slots: fileCopy });
+    for (const name of names) slots[name] = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
+    return cluster().configure({ slots, failover_slots: { method: 'file_copy', removal_grace: 0 } });
   }
 
-  test('before anything is copied', async () => {
+  /** Declares the slots, of which one is new, and restarts the agent that copies first. Resolves to its server. */
+  async function killDuringCopy(
+    names: readonly string[],
+    untilDue: (server: PostgresServer) => Promise<void>,
+  ): Promise<PostgresServer> {
+    await declare(names);
+    const victim = await eventually(async () => (await cluster().read()).restartTurn?.value, {
+      what: 'a standby to take its turn',
+      intervalMs: 1,
+    });
+    const { agent, server } = cluster().member(victim);
+    await untilDue(server);
+    await agent.kill();
+    await agent.start();
+    await untilReady(cluster(), names, standbys, 'alpha');
+    return server;
+  }
+
+  beforeAll(async () => {
     await serverOf('alpha').query('create table written (id bigint primary key)');
     await cluster().startAgents();
     await untilLeads(cluster(), 'alpha');
-    await cluster().configure({ slots: memberSlots(cluster()), failover_slots: fileCopy });
+    await declare([]);
     for (const name of standbys) await untilSlots(serverOf(name), { has: ['alpha'] });
   });
 
   test.each(moments.map((moment, index) => [moment.name, moment, `s${index}`] as const))(
     '%s',
     async (_name, moment, slot) => {
-      await declare(slot);
-      const victim = await eventually(async () => (await cluster().read()).restartTurn?.value, {
-        what: 'a standby to take its turn',
-        intervalMs: 1,
-      });
-      const { agent, server } = cluster().member(victim);
-      await untilMoment(moment, server, slot);
-      await agent.kill();
-      await agent.start();
-      await untilReady(cluster(), made, standbys, 'alpha');
+      made.push(slot);
+      const server = await killDuringCopy(made, (victim) => untilMoment(moment, victim, slot));
       // The server is back, and its slots with it, before what was staged has been cleared away.
       await eventually(async () => !(await readdir(server.dataDir)).includes('slotkeeper.copy'), {
         what: 'nothing to be left of what was staged',
@@ -63,6 +81,13 @@ describe.each(clusterMajors())('an agent killed during a file copy, PostgreSQL %
       await serverOf('alpha').query(`insert into written values (${made.length})`);
     },
   );
+
+  test(`at ${randomRounds} random moments, seed ${seed}`, { timeout: randomRounds * 30_000 }, async () => {
+    const random = new Random(seed);
+    for (let round = 0; round < randomRounds; round += 1)
+      await killDuringCopy([...made, `r${round}`], () => delay(random.next() * longestCopyMs));
+    await untilSlots(serverOf('beta'), { has: [`r${randomRounds - 1}`], lacks: ['r0'] });
+  });
 
   test('never were two standbys down at once', async () => {
     const downtimes = (await Promise.all(standbys.map((name) => downtimesOf(serverOf(name))))).flat();
