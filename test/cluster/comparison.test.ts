@@ -3,13 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { comparisonOf } from '../bench/compare/options.ts';
-import { runComparison } from '../bench/compare/run.ts';
+import { selectionOf } from '../bench/compare/selection.ts';
+import { runSelection } from '../support/figures/runner.ts';
 
 test('the comparison counts rows through a real crash, and does not measure it again when it is resumed', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   const args = [folder, ...'--contenders native --rows kill-server-and-agent --runs 1'.split(' ')];
-  const run = (): Promise<number> => runComparison(comparisonOf(args, () => undefined));
+  const run = (): Promise<number> => runSelection(selectionOf(comparisonOf(args, () => undefined)));
   const read = (name: string): Promise<string> => readFile(join(folder, name), 'utf8');
 
   expect(await run(), await read('table.md')).toBe(0);

@@ -7,12 +7,12 @@ import type { ContenderName } from '../bench/compare/contenders.ts';
 import { agentFigures } from '../bench/compare/cost.ts';
 import { writeDocs } from '../bench/compare/docs.ts';
 import { comparisonOf, type Comparison } from '../bench/compare/options.ts';
-import { planOf } from '../bench/compare/plan.ts';
 import { defectsIn, type Result } from '../bench/compare/results.ts';
-import { runComparison } from '../bench/compare/run.ts';
+import { selectionOf } from '../bench/compare/selection.ts';
 import { comparisonTable } from '../bench/compare/table.ts';
 import { rowFigures } from '../bench/compare/workload.ts';
 import type { PairUsage } from '../bench/scale-usage.ts';
+import { planOf, runSelection } from '../support/figures/runner.ts';
 
 const environment = { command: 'npm run compare -- FOLDER', hardware: '2 cores', versions: ['PostgreSQL 18.1'] };
 
@@ -153,8 +153,11 @@ test('the recorded command does not name the folder', () => {
 
 test('a run continues earlier results, and --repeat discards only those of the selection', () => {
   const selection = ['a', '--rows', 'switchover', '--contenders', 'slotkeeper', 'patroni'];
-  expect(planOf(parse(...selection), results)).toMatchObject({ kept: results, turns: [[{ contender: 'patroni' }]] });
-  const { kept, turns } = planOf(parse(...selection, '--repeat'), results);
+  expect(planOf(selectionOf(parse(...selection)), results)).toMatchObject({
+    kept: results,
+    turns: [{ jobs: [{ name: 'patroni switchover' }] }],
+  });
+  const { kept, turns } = planOf(selectionOf(parse(...selection, '--repeat')), results);
   expect(kept).toEqual(results.filter(({ row }) => row === 'slots:1000'));
   expect(turns).toHaveLength(6);
 });
@@ -162,8 +165,8 @@ test('a run continues earlier results, and --repeat discards only those of the s
 test('the contenders take turns in a changing order, also after an interruption, and only idle ones share a turn', () => {
   const args = 'a --contenders slotkeeper patroni --rows switchover dead-host slots idle --runs 2 --slots 1 5';
   const turnsAfter = (earlier: readonly Result[]): string[] =>
-    planOf(parse(...args.split(' ')), earlier).turns.map((turn) =>
-      turn.map(({ contender, row }) => `${contender} ${row}`).join(', '),
+    planOf(selectionOf(parse(...args.split(' '))), earlier).turns.map(({ jobs }) =>
+      jobs.map(({ name }) => name).join(', '),
     );
   const turns = turnsAfter([]);
   expect(turns).toEqual([
@@ -200,7 +203,7 @@ test("only slotkeeper's failures and harm are defects", () => {
 test('a damaged line of the results is named', async () => {
   const folder = await aFolder();
   await writeFile(join(folder, 'results.jsonl'), `${JSON.stringify(results[0])}\n{"row":`);
-  await expect(runComparison(parse(folder))).rejects.toThrow(/line 2 of .*results\.jsonl is not a result/);
+  await expect(runSelection(selectionOf(parse(folder)))).rejects.toThrow(/line 2 of .*results\.jsonl is not a result/);
 });
 
 test('--write-docs replaces only the marked region, and refuses a page without it', async () => {

@@ -1,8 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { scaleReport } from '../bench/report.ts';
-import { inTurns, runJobs, type Job } from '../support/figures/jobs.ts';
+import { inTurns, type Job } from '../support/figures/jobs.ts';
 import { meanLoadOf } from '../support/figures/load-average.ts';
+import { runSelection } from '../support/figures/runner.ts';
 import { seriesOf, type Sample } from '../support/figures/statistics.ts';
 import { formatSeries, markdown } from '../support/figures/table.ts';
 import { memoryMiB, timesOf } from '../support/figures/usage.ts';
@@ -41,21 +42,25 @@ test("the benchmark's table says why a run failed", () => {
   expect(report).toMatch(/\| patroni \| 1,000 \| failed \|.*\n\npatroni:1000: no standby$/);
 });
 
-test('a job that throws is reported, and the next one runs', async () => {
-  const seen: unknown[] = [];
-  const job = (measure: () => Promise<void>): Job => ({
-    row: '',
-    lab: null,
-    measure,
-    onAbort: (error) => seen.push(error),
+test('after a job that throws the next one runs, and only a job without a record of its failure is aborted', async () => {
+  const fail = (): Promise<string> => Promise.reject(new Error('no server'));
+  const jobs: Job<string>[] = [
+    { name: 'a', lab: null, measure: fail },
+    { name: 'b', lab: null, measure: fail, failed: (reason) => reason },
+    { name: 'c', lab: null, measure: () => Promise.resolve('measured') },
+  ];
+  const seen: string[] = [];
+  const run = runSelection<string>({
+    turns: [{ jobs, atOnce: 1 }],
+    print: () => undefined,
+    nameOf: String,
+    conclude: (results) => {
+      seen.push(...results);
+      return [];
+    },
   });
-  const error = new Error('no server');
-  const succeed = (): Promise<void> => {
-    seen.push('measured');
-    return Promise.resolve();
-  };
-  await runJobs([job(() => Promise.reject(error)), job(succeed)], 1);
-  expect(seen).toEqual([error, 'measured']);
+  await expect(run).rejects.toThrow('1 runs were aborted');
+  expect(seen).toEqual(['no server', 'measured']);
 });
 
 test.each([
@@ -68,13 +73,12 @@ test.each([
 });
 
 test('the agents take turns', () => {
-  const jobs = (['patroni', 'patroni', 'slotkeeper', 'slotkeeper'] as const).map((agent): Job => ({
-    row: agent,
+  const jobs = (['patroni', 'patroni', 'slotkeeper', 'slotkeeper'] as const).map((agent): Job<void> => ({
+    name: agent,
     lab: { agent },
     measure: () => Promise.resolve(),
-    onAbort: () => undefined,
   }));
-  expect(inTurns(jobs).map(({ row }) => row)).toEqual(['patroni', 'slotkeeper', 'patroni', 'slotkeeper']);
+  expect(inTurns(jobs).map(({ name }) => name)).toEqual(['patroni', 'slotkeeper', 'patroni', 'slotkeeper']);
 });
 
 test.runIf(process.platform === 'linux')(

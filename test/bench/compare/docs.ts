@@ -10,6 +10,7 @@ const [start, end] = ['<!-- comparison:start -->', '<!-- comparison:end -->'];
 
 /** Replaces the marked region of benchmarks.md in `docsFolder`, and writes the chart beside it. */
 export async function writeDocs(docsFolder: string, results: readonly Result[]): Promise<void> {
+  if (results.length === 0) throw new Error('--write-docs needs results, but the folder has none');
   const filepath = join(docsFolder, 'benchmarks.md');
   const page = await readFile(filepath, 'utf8');
   const [from, to] = [page.indexOf(start), page.indexOf(end)];

@@ -1,7 +1,6 @@
-import yargs from 'yargs';
 import { mostSlots } from '../../../src/domain/slot-limit.ts';
 import { nativeSince } from '../../../src/slots/view/method.ts';
-import { integer } from '../../support/network/integer-option.ts';
+import { commandLine, integer } from '../../support/figures/command-line.ts';
 import { type ContenderName, contenderNames } from './contenders.ts';
 import { rowNames } from './rows.ts';
 
@@ -36,11 +35,9 @@ function slotCounts(counts: readonly number[]): number[] {
 /** Throws for invalid arguments. */
 export function comparisonOf(args: readonly string[], print: Comparison['print']): Comparison {
   const list = { array: true, requiresArg: true } as const;
-  const parsed = yargs(args)
-    .scriptName('npm run compare --')
+  const parsed = commandLine('compare', args)
     .usage('$0 FOLDER [options]\n\nCompare slotkeeper with Patroni and native slot synchronization.')
     .epilog('An earlier run in FOLDER is continued. docs/benchmarks.md describes the method.')
-    .parserConfiguration({ 'parse-positional-numbers': false })
     .options({
       contenders: { ...list, choices: contenderNames, describe: 'Only these contenders' },
       rows: { ...list, choices: rowNames, describe: 'Only these rows' },
@@ -58,9 +55,6 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
       'write-docs': { type: 'boolean', default: false, describe: 'Put the table and the chart into docs/' },
     })
     .demandCommand(1, 1, 'Name a folder for the results, before the options', 'Name only one folder')
-    .strictOptions()
-    .version(false)
-    .fail(false)
     .parseSync();
   const { slots, runs, slotRuns, seconds, lateMinutes, major, repeat, writeDocs } = parsed;
   const folder = String(parsed._[0]);

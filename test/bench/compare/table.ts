@@ -50,3 +50,12 @@ export function comparisonTable(results: readonly Result[]): string {
   const notes = conditions(results).map((text) => `- ${text}`);
   return `${markdown(head, rows)}\n\n${notes.join('\n')}\n`;
 }
+
+/** One run, for the log. */
+export function summaryOf({ contender, row, figures, failure, findings = [], logs }: Result): string {
+  const medians = Object.entries(figures).flatMap(([name, samples]) =>
+    samples.length === 0 ? [] : `${name} ${formatSample(seriesOf(samples).median, samples.every(Number.isInteger))}`,
+  );
+  const notes = [failure ?? [], findings, logs === undefined ? [] : `logs are in ${logs}`].flat();
+  return [`${contender} ${row}: ${medians.join(', ')}`, ...notes].join('\n  ');
+}

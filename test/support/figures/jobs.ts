@@ -1,63 +1,75 @@
-// A queue of measurements, each in a network lab or in a sandbox.
+// A queue of measurements, each in a network lab or in sandboxes.
 
 import { isDeepStrictEqual } from 'node:util';
+import { describeError } from '../../../src/base/errors.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { Lab } from '../network/lab.ts';
 import type { LabOptions } from '../network/options.ts';
+import { watchLeftovers } from './leftovers.ts';
 
-interface JobBase {
-  readonly row: string;
-  /** The lab did not start, or the measurement threw. The next job gets a new lab. */
-  readonly onAbort: (error: unknown, logs: string | null) => void;
-}
+export type InSandbox = <T>(work: (sandbox: Sandbox) => Promise<T>) => Promise<T>;
 
-interface LabJob extends JobBase {
+interface InLab<Result> {
   readonly lab: Partial<LabOptions>;
   /** No other job can use the lab afterwards. */
   readonly spendsLab?: boolean;
-  readonly measure: (lab: Lab) => Promise<void>;
+  readonly measure: (lab: Lab) => Promise<Result>;
 }
 
-export type Job = LabJob | (JobBase & { readonly lab: null; readonly measure: () => Promise<void> });
+export type Job<Result> = {
+  /** The contender and the row. The runs of a series have the same name. */
+  readonly name: string;
+  /** What is recorded if the job throws or its lab does not start. Without it, the next command repeats the job. */
+  readonly failed?: (reason: string, logs: string | null) => Result;
+} & (InLab<Result> | { readonly lab: null; readonly measure: (inSandbox: InSandbox) => Promise<Result> });
 
 /** Alternates between the kinds of labs, so that all agents meet the same load. */
-export function inTurns(jobs: readonly Job[]): Job[] {
-  const turns = jobs.map((job, index) => ({
-    job,
-    // The kind with the most jobs left comes first.
-    left: jobs.slice(index).filter(({ lab }) => isDeepStrictEqual(lab, job.lab)).length,
-  }));
-  return turns.sort((a, b) => b.left - a.left).map(({ job }) => job);
+export function inTurns<Result>(jobs: readonly Job<Result>[]): Job<Result>[] {
+  // The kind with the most jobs left comes first.
+  const left = (job: Job<Result>): number =>
+    jobs.slice(jobs.indexOf(job)).filter(({ lab }) => isDeepStrictEqual(lab, job.lab)).length;
+  return jobs.toSorted((a, b) => left(b) - left(a));
 }
 
-export async function runJobs(jobs: readonly Job[], atOnce: number): Promise<void> {
+/** Resolves when no process of the jobs is left. */
+export async function runJobs<Result>(
+  jobs: readonly Job<Result>[],
+  atOnce: number,
+  print: (line: string) => void,
+  record: (result: Result) => void,
+): Promise<void> {
   const queue = [...jobs];
-  const work = async (): Promise<void> => {
-    while (queue.length > 0) {
-      const job = queue.shift()!;
-      await (job.lab === null ? job.measure().catch((error: unknown) => job.onAbort(error, null)) : useLab(job, queue));
+  const leftovers = await watchLeftovers();
+  const useNext = async (): Promise<void> => {
+    let job = queue.shift()!;
+    let lab: Lab | undefined;
+    const say = (line: string): void => print(`${job.name}: ${line}`);
+    try {
+      if (job.lab === null) {
+        const noted: InSandbox = (work) => inSandbox(say, (sandbox) => work(sandbox).finally(leftovers.note));
+        return record(await job.measure(noted));
+      }
+      lab = await Lab.start(job.lab);
+      // Starting a lab costs more CPU than a trial, so it serves every queued job with the same options.
+      for (;;) {
+        record(await job.measure(lab).finally(leftovers.note));
+        const next = queue.findIndex((other) => isDeepStrictEqual(other.lab, job.lab));
+        if (next < 0 || job.spendsLab === true) return;
+        job = queue.splice(next, 1)[0] as typeof job;
+      }
+    } catch (error) {
+      const logs = (await lab?.keepLogs(job.name.replaceAll(' ', '-'))) ?? null;
+      say(`ABORTED: ${describeError(error)}${logs === null ? '' : `; logs are in ${logs}`}`);
+      if (job.failed !== undefined) record(job.failed(describeError(error), logs));
+    } finally {
+      await lab?.close();
     }
   };
+  const work = async (): Promise<void> => {
+    while (queue.length > 0) await useNext();
+  };
   await Promise.all(Array.from({ length: atOnce }, work));
-}
-
-/** Starting a lab costs more CPU than a trial, so it goes on to every queued job with the same options. */
-async function useLab(first: LabJob, queue: Job[]): Promise<void> {
-  let job = first;
-  let lab: Lab | undefined;
-  try {
-    lab = await Lab.start(first.lab);
-    for (;;) {
-      await job.measure(lab);
-      const next = queue.findIndex((other) => isDeepStrictEqual(other.lab, first.lab));
-      if (next < 0 || job.spendsLab === true) return;
-      job = queue.splice(next, 1)[0] as LabJob;
-    }
-  } catch (error) {
-    job.onAbort(error, (await lab?.keepLogs(job.row)) ?? null);
-  } finally {
-    await lab?.close();
-  }
+  await leftovers.untilGone();
 }
 
 export async function inSandbox<T>(
@@ -65,9 +77,5 @@ export async function inSandbox<T>(
   work: (sandbox: Sandbox) => Promise<T>,
 ): Promise<T> {
   const sandbox = await Sandbox.open({ progress });
-  try {
-    return await work(sandbox);
-  } finally {
-    await sandbox.close();
-  }
+  return work(sandbox).finally(() => sandbox.close());
 }

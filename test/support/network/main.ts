@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import process from 'node:process';
-import yargs from 'yargs';
 import { z } from 'zod';
-import { integer } from './integer-option.ts';
+import { commandLine, exitAfter, integer, print } from '../figures/command-line.ts';
+import { runSelection } from '../figures/runner.ts';
 import { Lab } from './lab.ts';
 import { requireNamespaces } from './machine.ts';
 import { defaultOptions, type LabOptions } from './options.ts';
@@ -14,12 +14,8 @@ import { defaultTtl } from './random-promises.ts';
 import { runRandom } from './random-run.ts';
 import { scenarioOf, scenarios } from './scenarios.ts';
 import { tableRows } from './table-rows.ts';
-import { runTable } from './table-run.ts';
+import { tableSelection } from './table-selection.ts';
 import { runTrial } from './trial.ts';
-
-function print(line: string): void {
-  console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
-}
 
 function settingsOf(text: string): Record<string, unknown> {
   try {
@@ -50,8 +46,7 @@ async function play(names: readonly string[], options: LabOptions, slackSeconds:
   }
 }
 
-const commandLine = yargs(process.argv.slice(2))
-  .scriptName('npm run lab --')
+const commands = commandLine('lab', process.argv.slice(2))
   .option('slack', { ...integer('slack', 'Seconds added to every budget', 0), default: 5 })
   .command(
     'play <scenarios..>',
@@ -154,22 +149,15 @@ const commandLine = yargs(process.argv.slice(2))
           idle: { ...integer('idle', 'Seconds for which an idle cluster is measured', 0), default: 60 },
           released: { type: 'string', coerce: binOf, describe: 'A built checkout whose idle cost is measured too' },
         }),
-    async ({ folder, runs, labs, rows, agents = ['patroni', 'slotkeeper'] as const, idle, released = null, slack }) => {
+    async (table) => {
       await requireNamespaces();
-      process.exitCode = await runTable({
-        ...{ folder, runs, labs, agents, print, idleSeconds: idle, releasedBin: released, slackSeconds: slack },
-        rows: tableRows.filter(({ name }) => rows?.includes(name) ?? true),
-      });
+      process.exitCode = await runSelection(tableSelection(table, print));
     },
   )
   .demandCommand(1, 'Name a command: play, random or table')
-  .strict()
-  .version(false)
-  .fail(false);
+  .strict();
 
-try {
-  await commandLine.parseAsync();
-} catch (error) {
-  console.error(error instanceof Error ? error.message : error);
-  process.exitCode = 2;
-}
+await exitAfter(async () => {
+  await commands.parseAsync();
+  return Number(process.exitCode ?? 0);
+});

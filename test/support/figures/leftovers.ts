@@ -1,7 +1,7 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import process from 'node:process';
 import { childrenOf, isRunning, untilGone } from '../../sandbox/system.ts';
-import { statOf } from '../../support/figures/usage.ts';
+import { statOf } from './usage.ts';
 
 const withinMs = 30_000;
 
@@ -34,6 +34,6 @@ export async function watchLeftovers(): Promise<Leftovers> {
 }
 
 function parentsOfAll(): ReadonlyMap<number, number> {
-  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
+  const pids = (existsSync('/proc') ? readdirSync('/proc') : []).map(Number).filter(Number.isInteger);
   return new Map(pids.map((pid) => [pid, statOf(pid)?.fields[1] ?? 0]));
 }
