@@ -50,12 +50,16 @@ export async function measureNative(
 /** A standby that runs PostgreSQL's slot synchronization worker. */
 export async function startSyncingStandby(sandbox: Sandbox, options: StandbyOptions): Promise<PostgresServer> {
   const standby = await startStandby(sandbox, options);
-  await standby.alterSystem({
+  await synchronizeSlots(standby, options.upstream);
+  return standby;
+}
+
+export function synchronizeSlots(standby: PostgresServer, upstream: PostgresServer): Promise<void> {
+  return standby.alterSystem({
     hot_standby_feedback: true,
-    primary_conninfo: `${options.upstream.conninfo(options.name)} dbname=postgres`,
+    primary_conninfo: `${upstream.conninfo(standby.name)} dbname=postgres`,
     sync_replication_slots: true,
   });
-  return standby;
 }
 
 export async function isSynced(standby: PostgresServer, slot: string): Promise<boolean> {

@@ -21,7 +21,7 @@ async function positionsOf(client: pg.Client, names: readonly string[]): Promise
  * `timeoutMs`.
  */
 export function untilCopied(
-  { primary, standby }: Pair,
+  { primary, standby }: Pick<Pair, 'primary' | 'standby'>,
   names: readonly string[],
   timeoutMs: number,
   intervalMs: number = sampleEveryMs,

@@ -1,7 +1,12 @@
 import { fastestSettings } from '../../support/network/table-rows.ts';
+import { situationContenderNames } from './situations/contenders.ts';
 
 export const contenderNames = ['slotkeeper', 'slotkeeper-fast', 'patroni', 'patroni-fast', 'native'] as const;
 export type ContenderName = (typeof contenderNames)[number];
+
+/** The choices of `--contenders`. The situations have their own, of which two have the same name and settings. */
+export const allContenderNames = [...new Set([...contenderNames, ...situationContenderNames])] as const;
+export type AnyContenderName = (typeof allContenderNames)[number];
 
 export interface Contender {
   readonly title: string;

@@ -6,7 +6,6 @@ import { missingToManage } from '../../sandbox/binaries.ts';
 import { findConsul, findPostgres } from '../../sandbox/locate.ts';
 import { run } from '../../sandbox/run.ts';
 import { fetchPatroni } from '../../support/patroni/fetch.ts';
-import { contenders } from './contenders.ts';
 import type { Comparison } from './options.ts';
 import type { Environment } from './results.ts';
 
@@ -17,13 +16,13 @@ export async function prepareEnvironment({ major, command, print, ...options }: 
   const postgres = await findPostgres(major, print);
   const missing = missingToManage(postgres.binDir);
   if (missing.length > 0) throw new Error(`${postgres.binDir} lacks ${missing.join(', ')}: set PG_BIN_DIR_${major}`);
-  const agents = options.contenders.map((name) => contenders[name].agent);
+  const runs = (pattern: RegExp): boolean => options.contenders.some((name) => pattern.test(name));
   return {
     command,
     hardware: `${availableParallelism()} cores (${cpus()[0]?.model.trim() ?? 'unknown model'}), ${Math.round(totalmem() / 2 ** 30)} GiB of memory`,
     versions: [
-      ...(agents.includes('slotkeeper') ? [await ownVersion(), `Node.js ${process.versions.node}`] : []),
-      ...(agents.includes('patroni') ? [await patroniVersion()] : []),
+      ...(runs(/^(slotkeeper|observe|beside)/) ? [await ownVersion(), `Node.js ${process.versions.node}`] : []),
+      ...(runs(/^(patroni|beside)/) ? [await patroniVersion()] : []),
       `PostgreSQL ${postgres.version}`,
       `Consul ${(await findConsul(print)).version}`,
     ],

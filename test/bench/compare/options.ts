@@ -1,12 +1,12 @@
 import { mostSlots } from '../../../src/domain/slot-limit.ts';
 import { nativeSince } from '../../../src/slots/view/method.ts';
 import { commandLine, integer } from '../../support/figures/command-line.ts';
-import { type ContenderName, contenderNames } from './contenders.ts';
+import { type AnyContenderName, allContenderNames } from './contenders.ts';
 import { rowNames } from './rows.ts';
 
 export interface Comparison {
   readonly folder: string;
-  readonly contenders: readonly ContenderName[];
+  readonly contenders: readonly AnyContenderName[];
   readonly rows: readonly string[];
   readonly slots: readonly number[];
   readonly runs: number;
@@ -39,12 +39,12 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
     .usage('$0 FOLDER [options]\n\nCompare slotkeeper with Patroni and native slot synchronization.')
     .epilog('An earlier run in FOLDER is continued. docs/benchmarks.md describes the method.')
     .options({
-      contenders: { ...list, choices: contenderNames, describe: 'Only these contenders' },
+      contenders: { ...list, choices: allContenderNames, describe: 'Only these contenders' },
       rows: { ...list, choices: rowNames, describe: 'Only these rows' },
       slots: { ...list, type: 'number', default: [1, 100, 1_000], coerce: slotCounts, describe: 'Numbers of slots' },
-      runs: { ...integer('runs', 'Runs of each event', 0), default: 3 },
+      runs: { ...integer('runs', 'Runs of each event and situation', 0), default: 3 },
       'slot-runs': { ...integer('slot-runs', 'Runs with each number of slots, and idle runs', 0), default: 1 },
-      seconds: { ...integer('seconds', 'How long lag and cost are measured', 4), default: 60 },
+      seconds: { ...integer('seconds', 'How long lag and cost are measured, and a standby is down', 4), default: 60 },
       'late-minutes': { ...integer('late-minutes', 'When the cost is measured again; 0 for never', 0), default: 10 },
       timeout: {
         ...integer('timeout', 'Seconds to wait for a copy; a setup or an event gets four times as long'),
@@ -60,7 +60,7 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
   const folder = String(parsed._[0]);
   return {
     ...{ folder, slots, runs, slotRuns, seconds, lateMinutes, major, repeat, writeDocs, print },
-    contenders: contenderNames.filter((name) => parsed.contenders?.includes(name) ?? true),
+    contenders: allContenderNames.filter((name) => parsed.contenders?.includes(name) ?? true),
     rows: parsed.rows ?? rowNames,
     timeoutSeconds: parsed.timeout,
     longTimeoutSeconds: 4 * parsed.timeout,

@@ -2,6 +2,7 @@
 
 import type { LabOptions } from '../../support/network/options.ts';
 import type { ContenderName } from './contenders.ts';
+import { situations } from './situations/situations.ts';
 
 export interface EventRow {
   readonly name: string;
@@ -65,7 +66,12 @@ export const idleRow = 'idle';
 export const idleContenders: readonly ContenderName[] = inEveryRow;
 
 /** The choices of `--rows`. */
-export const rowNames: readonly string[] = [...eventRows.map(({ name }) => name), 'slots', idleRow];
+export const rowNames: readonly string[] = [
+  ...eventRows.map(({ name }) => name),
+  'slots',
+  idleRow,
+  ...Object.keys(situations),
+];
 
 export function slotRow(slots: number): string {
   return `slots:${slots}`;

@@ -1,6 +1,6 @@
 // The lines of the table and of the chart.
 
-import { contenders, type ContenderName } from './contenders.ts';
+import type { AnyContenderName } from './contenders.ts';
 import type { AgentFigure, Figure, Result } from './results.ts';
 import {
   eventRows,
@@ -19,18 +19,20 @@ export interface Line {
   /** The results of these rows are pooled. */
   readonly rows: readonly string[];
   /** For whom the figure exists. */
-  readonly contenders: readonly ContenderName[];
+  readonly contenders: readonly AnyContenderName[];
+  /** Overrides that of its section. */
+  readonly kind?: Section['kind'];
 }
 
 export interface Section {
   readonly title: string;
-  /** `measure` and `count` show the median and the range, `total` the sum of all runs. */
-  readonly kind: 'measure' | 'count' | 'total';
+  /** `measure` and `count` show the median and the range, `total` the sum of all runs, `answer` yes or no. */
+  readonly kind: 'measure' | 'count' | 'total' | 'answer';
   readonly isCharted: boolean;
   readonly lines: readonly Line[];
 }
 
-const hasAgent = (name: ContenderName): boolean => contenders[name].agent !== null;
+const hasAgent = (name: AnyContenderName): boolean => name !== 'native';
 const withAgent = (line: Line): Line => ({ ...line, contenders: line.contenders.filter(hasAgent) });
 
 function eventLine(figure: Figure, title: string, rows: readonly EventRow[]): Line {
@@ -53,7 +55,6 @@ function idleLines(ending: '' | 'Late'): Line[] {
   ];
 }
 
-/** Only the lines whose rows have results, and only sections with lines. */
 export function sectionsOf(results: readonly Result[]): Section[] {
   const ran = results.map(({ row }) => row);
   const perEvent = (figure: Figure): Line[] => eventRows.map((row) => eventLine(figure, row.title, [row]));
@@ -107,6 +108,12 @@ export function sectionsOf(results: readonly Result[]): Section[] {
     listed('Idle cluster after the start', idleLines('')),
     listed(`Idle cluster ${later}`, late(idleLines('Late'))),
   ];
+  return withResults(sections, results);
+}
+
+/** Only the lines whose rows have results, and only sections with lines. */
+export function withResults(sections: readonly Section[], results: readonly Result[]): Section[] {
+  const ran = results.map(({ row }) => row);
   return sections
     .map((section) => ({
       ...section,
@@ -115,6 +122,6 @@ export function sectionsOf(results: readonly Result[]): Section[] {
     .filter(({ lines }) => lines.length > 0);
 }
 
-export function resultsOf(results: readonly Result[], { rows }: Line, contender: ContenderName): Result[] {
+export function resultsOf(results: readonly Result[], { rows }: Line, contender: AnyContenderName): Result[] {
   return results.filter((one) => one.contender === contender && rows.includes(one.row));
 }

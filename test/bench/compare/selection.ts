@@ -20,6 +20,9 @@ import { measureNativeCrash } from './native-crash.ts';
 import type { Comparison } from './options.ts';
 import { defectsIn, result, type Environment, type Measured, type Result } from './results.ts';
 import { eventRows, idleContenders, idleRow, slotContenders, slotRow, type EventRow } from './rows.ts';
+import { situationContenderNames } from './situations/contenders.ts';
+import { measureSituation } from './situations/measure.ts';
+import { situations } from './situations/situations.ts';
 import { measureSlots } from './slots.ts';
 import { comparisonTable, summaryOf } from './table.ts';
 
@@ -52,7 +55,7 @@ export function selectionOf(comparison: Comparison): Selection<Result> {
   };
 }
 
-/** A turn has each event of one contender once, or one run with slots, or one idle run of each contender. */
+/** A turn has each event of one contender once, or one run with slots or of a situation, or one idle run of each contender. */
 function turnsOf(comparison: Comparison, environment: () => Environment): Turn<Result>[] {
   const { major, longTimeoutSeconds, rows } = comparison;
   const jobOf = (cell: Cell, where: Where): Job<Result> => {
@@ -103,7 +106,20 @@ function turnsOf(comparison: Comparison, environment: () => Environment): Turn<R
     // Idle clusters use too little CPU time to disturb each other.
     return [...withSlots.map((job) => ({ jobs: [job], atOnce: 1 })), { jobs: idle, atOnce: idle.length }];
   };
+  const played = (round: number): Turn<Result>[] =>
+    Object.entries(situations)
+      .filter(([row]) => rows.includes(row))
+      .flatMap(([row, situation]) =>
+        rotated(situationContenderNames, round).map((contender) => ({
+          jobs: [jobOf({ row, contender }, (box) => measureSituation(box, contender, situation, comparison))],
+          atOnce: 1,
+        })),
+      );
   const rounds = (length: number, of: typeof events): Turn<Result>[] =>
     Array.from({ length }, (_, at) => of(at)).flat();
-  return [...rounds(comparison.runs, events), ...rounds(comparison.slotRuns, costs)];
+  return [
+    ...rounds(comparison.runs, events),
+    ...rounds(comparison.slotRuns, costs),
+    ...rounds(comparison.runs, played),
+  ];
 }

@@ -1,33 +1,43 @@
 import { seriesOf, valueOf } from '../../support/figures/statistics.ts';
 import { formatSample, formatSeries, markdown, seriesLegend } from '../../support/figures/table.ts';
-import { contenderNames, contenders, type ContenderName } from './contenders.ts';
+import { contenders, type AnyContenderName } from './contenders.ts';
 import { samplesOf, type Result } from './results.ts';
-import { resultsOf, sectionsOf, type Line, type Section } from './sections.ts';
+import { resultsOf, sectionsOf, withResults, type Line, type Section } from './sections.ts';
+import { situationContenders } from './situations/contenders.ts';
+import { situationSections } from './situations/sections.ts';
+import { situations } from './situations/situations.ts';
+
+type Columns = Readonly<Partial<Record<AnyContenderName, { readonly title: string }>>>;
 
 const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
-function cell(all: readonly Result[], { kind }: Section, line: Line, contender: ContenderName): string {
+function cell(all: readonly Result[], section: Section, line: Line, contender: AnyContenderName): string {
+  const { kind = section.kind } = line;
   if (!line.contenders.includes(contender)) return '–';
   const results = resultsOf(all, line, contender);
   const samples = samplesOf(results, line.figure);
   const failed = results.filter(({ failure, figures }) => failure !== undefined && !(line.figure in figures)).length;
-  if (samples.length === 0) return failed > 0 ? 'failed' : 'not run';
+  // A run without samples of a figure that it has: the event, such as a loss or an alert, did not happen.
+  const absent = results.some(({ figures }) => line.figure in figures) && line.kind !== undefined;
+  if (samples.length === 0) return failed > 0 ? 'failed' : absent ? 'none' : 'not run';
   const total = samples.reduce<number>((sum, sample) => sum + valueOf(sample), 0);
-  const text =
-    kind === 'total'
-      ? `${formatSample(total, true)} in ${plural(samples.length, 'run')}`
-      : formatSeries(seriesOf(samples), kind === 'count');
+  const text = {
+    measure: formatSeries(seriesOf(samples)),
+    count: formatSeries(seriesOf(samples), true),
+    total: `${formatSample(total, true)} in ${plural(samples.length, 'run')}`,
+    answer: samples.length > 1 ? `in ${total} of ${samples.length} runs` : total > 0 ? 'yes' : 'no',
+  }[kind];
   return failed === 0 ? text : `${text}; ${failed} failed`;
 }
 
 /** What the figures were measured with. A resumed run can have several of each. */
-function conditions(results: readonly Result[]): string[] {
+function conditions(results: readonly Result[], columns: Columns): string[] {
   const distinct = (of: (result: Result) => string | readonly string[]): string[] => [...new Set(results.flatMap(of))];
   const failures = distinct(({ contender, row, failure }) =>
-    failure === undefined ? [] : `Failed: ${contenders[contender].title}, \`${row}\`: ${failure}.`,
+    failure === undefined ? [] : `Failed: ${columns[contender]!.title}, \`${row}\`: ${failure}.`,
   );
   const remarks = distinct(({ contender, row, remark }) =>
-    remark === undefined ? [] : `${contenders[contender].title}, \`${row}\`: ${remark}.`,
+    remark === undefined ? [] : `${columns[contender]!.title}, \`${row}\`: ${remark}.`,
   );
   return [
     `Figures: ${seriesLegend}.`,
@@ -40,15 +50,34 @@ function conditions(results: readonly Result[]): string[] {
   ];
 }
 
+function tableOf(results: readonly Result[], sections: readonly Section[], corner: string, columns: Columns): string {
+  const names = Object.keys(columns) as AnyContenderName[];
+  const rows = sections.flatMap((section) => [
+    [`**${section.title}**`],
+    ...section.lines.map((line) => [line.title, ...names.map((name) => cell(results, section, line, name))]),
+  ]);
+  const notes = conditions(results, columns).map((text) => `- ${text}`);
+  return `${markdown([corner, ...names.map((name) => columns[name]!.title)], rows)}\n\n${notes.join('\n')}\n`;
+}
+
+/** Each is null without results. The situations have other contenders, and so a table of their own. */
+export function tablesOf(results: readonly Result[]): Readonly<Record<'comparison' | 'situations', string | null>> {
+  const played = results.filter(({ row }) => row in situations);
+  const others = results.filter(({ row }) => !(row in situations));
+  return {
+    comparison: others.length === 0 ? null : tableOf(others, sectionsOf(others), 'lower is better', contenders),
+    situations:
+      played.length === 0
+        ? null
+        : tableOf(played, withResults(situationSections, played), 'situation', situationContenders),
+  };
+}
+
 export function comparisonTable(results: readonly Result[]): string {
   if (results.length === 0) return 'Nothing has been measured.\n';
-  const rows = sectionsOf(results).flatMap((section) => [
-    [`**${section.title}**`],
-    ...section.lines.map((line) => [line.title, ...contenderNames.map((name) => cell(results, section, line, name))]),
-  ]);
-  const head = ['lower is better', ...contenderNames.map((name) => contenders[name].title)];
-  const notes = conditions(results).map((text) => `- ${text}`);
-  return `${markdown(head, rows)}\n\n${notes.join('\n')}\n`;
+  return Object.values(tablesOf(results))
+    .filter((table) => table !== null)
+    .join('\n');
 }
 
 /** One run, for the log. */
