@@ -47,7 +47,8 @@ export async function runJobs<Result>(
     try {
       if (job.lab === null) {
         const noted: InSandbox = (work) => inSandbox(say, (sandbox) => work(sandbox).finally(leftovers.note));
-        return record(await job.measure(noted));
+        record(await job.measure(noted));
+        return;
       }
       lab = await Lab.start(job.lab);
       // Starting a lab costs more CPU than a trial, so it serves every queued job with the same options.
