@@ -33,8 +33,6 @@ export async function measureSituation(
     stage.until(what, async () => (await site.primary.query(sql)).length > 0);
   await site.primary.query(`CREATE TABLE ${slot} (id int PRIMARY KEY); CREATE PUBLICATION ${slot} FOR TABLE ${slot}`);
   await stage.untilStreaming();
-  if (isSynchronous)
-    await untilRow('a synchronous standby', "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'");
   try {
     if (isDeclared) {
       await site.declareSlot();
@@ -45,6 +43,11 @@ export async function measureSituation(
       if (typeof (await stage.timeToCopy(longTimeoutSeconds)) !== 'number')
         throw new Error(`the standby lacked the slot after ${longTimeoutSeconds} s`);
       await stage.untilStreaming();
+      // Only now, because a standby that is restarted for its copy stops being synchronous.
+      if (isSynchronous) {
+        await untilRow('a synchronous standby', "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'");
+        await site.untilSynchronous?.();
+      }
       await stage.untilConsumed();
       // An alert must come from the situation, and not be left from the setup.
       await stage.until('no alert', async () => {

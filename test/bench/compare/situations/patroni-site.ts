@@ -60,8 +60,6 @@ export async function startPatroniSite(
     });
     await start(member);
   }
-  // Patroni promotes only a standby that its key `sync` names.
-  if (isSynchronous) await untilOk(standby, 'synchronous');
   return {
     primary: primary.server,
     standby: standby.server,
@@ -70,6 +68,8 @@ export async function startPatroniSite(
         ? slotkeeperMonitor(cluster.consul, () => hosts.get(standby.name)!.agent!.restUrl)
         : patroniMonitor(standby.agent.restUrl),
     declareSlot: () => cluster.configure(configWith({ [slot]: slotDeclaration })),
+    // Patroni promotes only a standby that its key `sync` names.
+    untilSynchronous: () => untilOk(standby, 'synchronous'),
     kill: (server) => {
       const { patroni, agent } = hosts.get(server.name)!;
       return Promise.all([server.kill(), patroni.kill(), agent?.kill()]);

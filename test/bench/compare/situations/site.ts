@@ -30,6 +30,8 @@ export interface Site {
   readonly monitor: Monitor | null;
   /** Has the slot created and protected. It may appear later. */
   declareSlot(): Promise<unknown>;
+  /** Waits until the contender itself counts the standby as synchronous, if it keeps a record of that. */
+  untilSynchronous?(): Promise<unknown>;
   /** Kills the server and the agents of its host. */
   kill(server: PostgresServer): Promise<unknown>;
   /** Starts what `kill` has ended. */
