@@ -6,10 +6,11 @@ import { comparisonOf } from '../bench/compare/options.ts';
 import { selectionOf } from '../bench/compare/selection.ts';
 import { runSelection } from '../support/figures/runner.ts';
 
-test('the comparison counts rows through a real crash, and does not measure it again when it is resumed', async () => {
+test('the comparison counts rows through real crashes, and does not measure them again when it is resumed', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
   onTestFinished(() => rm(folder, { recursive: true }));
-  const args = [folder, ...'--contenders native --rows kill-server-and-agent --runs 1'.split(' ')];
+  const selection = '--contenders native native-ungated --rows kill-server-and-agent consumer-ahead --runs 1';
+  const args = [folder, ...selection.split(' ')];
   const run = (): Promise<number> => runSelection(selectionOf(comparisonOf(args, () => undefined)));
   const read = (name: string): Promise<string> => readFile(join(folder, name), 'utf8');
 
@@ -21,6 +22,10 @@ test('the comparison counts rows through a real crash, and does not measure it a
     cells.map(([, native]) => native),
     table,
   ).toEqual(['–', expect.stringMatching(/^[\d,]+$/), '0 in 1 run', '0 in 1 run']);
+  // The last two columns: with and without synchronized_standby_slots.
+  expect(table).toMatch(/^\| rows missed \|.* \| 0 \| [1-9]\d* \|$/m);
+  expect(table).toMatch(/^\| the loss is reported \|.* \| none \| no \|$/m);
+  expect(table).toMatch(/^\| rows received that the new primary lacks \|.* \| 0 \| 500 \|$/m);
   expect(table).toMatch(/Versions: PostgreSQL 18\./);
 
   const results = await read('results.jsonl');

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { comparisonChart } from '../bench/compare/chart.ts';
-import type { ContenderName } from '../bench/compare/contenders.ts';
+import type { AnyContenderName as ContenderName } from '../bench/compare/contenders.ts';
 import { agentFigures } from '../bench/compare/cost.ts';
 import { writeDocs } from '../bench/compare/docs.ts';
 import { comparisonOf, type Comparison } from '../bench/compare/options.ts';
@@ -92,6 +92,19 @@ describe('the table', () => {
     expect(below(all, "Consul's election")).toContain('| dead host that also led Consul | 15.0 |');
     expect(all.join()).toContain("| Consul's leader lost | 0.25 |");
     expect(lines.join()).not.toMatch(/led Consul|\| Consul's leader/);
+  });
+
+  test('of the situations counts the runs with a yes, and says what did not happen or does not apply', () => {
+    const all = linesOf([
+      ran('observe', 'invalidated', { alerted: [1], alert: [2], copy: [3] }),
+      ran('observe', 'invalidated', { alerted: [0], alert: [], copy: [3] }),
+      ran('patroni', 'invalidated', { alerted: [0], alert: [], copy: [{ over: 60 }] }),
+    ]);
+    expect(all).toContain(
+      "| the tool's own monitoring reports it | in 1 of 2 runs | not run | not run | not run | no | – | – |",
+    );
+    expect(all).toContain('| until that report, s | 2.0 | not run | not run | not run | none | – | – |');
+    expect(all.join()).not.toContain('lower is better');
   });
 
   test('records the conditions', () => {
@@ -200,6 +213,14 @@ test("only slotkeeper's failures and harm are defects", () => {
   ]);
 });
 
+test('in a situation, only rows that slotkeeper misses silently are a defect', () => {
+  const missed = (contender: ContenderName, reported: number): Result =>
+    ran(contender, 'consumer-ahead', { missing: [5], reported: [reported] });
+  expect(defectsIn([missed('observe', 1), missed('beside', 0), missed('patroni', 0)])).toEqual([
+    'beside, consumer-ahead: the consumer missed rows',
+  ]);
+});
+
 test('a damaged line of the results is named', async () => {
   const folder = await aFolder();
   await writeFile(join(folder, 'results.jsonl'), `${JSON.stringify(results[0])}\n{"row":`);
@@ -220,6 +241,9 @@ test('--write-docs replaces only the marked region, and refuses a page without i
   expect(after).not.toContain('4,321');
   expect(outside(after)).toBe(outside(before));
   expect(await readFile(join(folder, 'comparison.svg'), 'utf8')).toBe(comparisonChart(results));
+
+  await writeDocs(folder, [ran('observe', 'standby-down', { stall: [8_765] })]);
+  expect(await readFile(page, 'utf8')).toMatch(/0\.31 \(0\.20 to 1\.2, n=3\).*situations:start.*8,765/s);
 
   await writeFile(page, '# Benchmarks\n');
   await expect(writeDocs(folder, results)).rejects.toThrow('must contain <!-- comparison:start -->');
