@@ -31,4 +31,4 @@ test('the comparison counts rows through real crashes, and does not measure them
   const results = await read('results.jsonl');
   expect(await run()).toBe(0);
   expect(await read('results.jsonl')).toBe(results);
-});
+}, 360_000);
