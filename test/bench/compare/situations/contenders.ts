@@ -16,7 +16,7 @@ export interface SituationContender {
   readonly isGated: boolean;
 }
 
-/** What docs/slots.md advises under `failover_slots`. The gate holds only slots with `failover`, which `method: native` sets. */
+/** What docs/slot-reference.md advises under `failover_slots`. The gate holds only slots with `failover`, which `method: native` sets. */
 export const advisedSettings = { standby_slot_names: 'all', method: 'native', restart: 'allow' } as const;
 
 export const situationContenders: Readonly<Record<SituationContenderName, SituationContender>> = {

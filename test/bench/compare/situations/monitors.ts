@@ -7,7 +7,7 @@ async function linesAt(url: string): Promise<string[]> {
   return (await answer.text()).split('\n');
 }
 
-/** The Consul checks that docs/monitoring.md says to alert on, and the metric that counts gaps. */
+/** The Consul checks that docs/alerts.md says to alert on, and the metric that counts gaps. */
 export function slotkeeperMonitor(consul: ConsulAgent, standbyUrl: () => string): Monitor {
   const alerts = async (): Promise<string[]> => {
     const checks = await serviceChecks(consul, `${scope}-slots`);
