@@ -48,7 +48,13 @@ function registerAsPatroni(): Promise<string> {
 }
 
 async function untilRouted(): Promise<void> {
-  await expect.poll(() => passingInstances(server, 'demo', 'master'), waiting).toEqual(['demo/a']);
+  // The catalog follows the agent's own state, so a failure shows both.
+  const state = async () => ({
+    passing: await passingInstances(server, 'demo', 'master'),
+    catalog: await serviceChecks(server, 'demo'),
+    agent: await server.request('GET', '/v1/agent/checks'),
+  });
+  await expect.poll(async () => JSON.stringify(await state()), waiting).toContain('"passing":["demo/a"]');
 }
 
 async function untilCheckIs(name: string, status: string): Promise<void> {

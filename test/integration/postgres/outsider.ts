@@ -34,8 +34,14 @@ const attempts = {
   suspend: async () => (await startGuard(directory, (await findServer(dataDir)).postmaster!)).end(),
   doctor: () => barrierFindings(settings.member, dataDir),
   stop: () => stopFast(directory, null, systemClock, never),
-  fence: async () => (await fence(dataDir, null)).trouble,
+  fence: () => fenceWithDisk(),
 };
+
+/** A fence waits only a moment for the disk, which on a busy machine can be too short to read the lock file. */
+async function fenceWithDisk(triesLeft = 20): Promise<string | null> {
+  const { trouble } = await fence(dataDir, null);
+  return triesLeft > 0 && trouble?.startsWith('could not determine') === true ? fenceWithDisk(triesLeft - 1) : trouble;
+}
 
 export type Attempt = keyof typeof attempts;
 

@@ -14,7 +14,9 @@ test('the lifeline does not take a single-user server for a primary when its com
   // A real server is in this state only for a moment, while it exits.
   const program = join(dataDir, 'postgres');
   await symlink(process.execPath, program);
-  const script = "process.stdin.on('data', () => { process.title = ''; }); console.log('started');";
+  // Newer versions of Node.js rename their main thread.
+  const script = `fs.writeFileSync('/proc/self/comm', 'postgres');
+    process.stdin.on('data', () => { process.title = ''; }); console.log('started');`;
   const server = spawn(program, ['-e', script, '--', '--single'], { cwd: dataDir });
   onTestFinished(() => void server.kill());
   await once(server.stdout, 'data');
