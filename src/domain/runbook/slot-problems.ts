@@ -96,7 +96,7 @@ export const slotProblems = {
     also: 'First check that the consumer uses that publication. To prevent this, declare slots with `publications`.',
     details: [
       "To find this, the agent decodes a temporary copy of an unused slot, which needs PostgreSQL 12 and two free slots. It connects to the slot's database every 5 to 60 seconds, and not while the server is idle.",
-      "To protect the primary's disk, it decodes at most 32 MB of unconfirmed WAL, and nothing if `restart_lsn` is more than 64 MB behind. Without the right to set `temp_file_limit` (a superuser, or `GRANT SET ON PARAMETER`), it decodes only 256 kB. A change beyond those limits is not found.",
+      "To protect the primary's disk, it decodes at most 32 MB of unconfirmed WAL, and nothing if `restart_lsn` is more than 64 MB behind. Without the right to set `temp_file_limit` (a superuser, or a role with the SET privilege on it), it decodes only 256 kB. A change beyond those limits is not found.",
       'PostgreSQL does not record which publications a consumer asks for. Before PostgreSQL 18, a slot without `publications` is therefore compared with the publication of its own name. If there is none, it is reported only if it is older than every publication of its database.',
       'Not detected: a consumer that needs a newer publication of another name, while the database also has an older one. To have such a slot checked, declare it with its `publications`. It keeps its position.',
     ],
