@@ -9,8 +9,8 @@ const cores = availableParallelism();
 /** Tests with real servers often wait, so one more runs than there are cores. Further ones only make time limits expire. */
 const serverWorkers = Math.min(6, cores + 1);
 
-/** Where Node.js can run TypeScript, it does. Vite translates each module again for every file, into code that runs slower. */
-const isNative = 'typescript' in process.features && process.features.typescript !== false;
+/** The Node.js of the packages runs the test files itself. Vite translates them into code that runs slower. */
+const isNative = Number.parseInt(process.versions.node, 10) >= 26;
 const native = { experimental: { viteModuleRunner: false }, execArgv: ['--import=./test/support/compile-cache.js'] };
 
 function filesOf(suite: Suite): string[] {
