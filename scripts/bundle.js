@@ -29,6 +29,27 @@ const lazyBuiltIns = {
   },
 };
 
+/**
+ * yargs lays out a command's help on every run. Its `string-width` loads Unicode tables as soon as it is imported, which takes a
+ * quarter of a command's time. Plain ASCII needs none of them.
+ * @type {import('esbuild').Plugin}
+ */
+const lazyStringWidth = {
+  name: 'lazy string-width',
+  setup(bundler) {
+    const namespace = 'string-width';
+    bundler.onResolve({ filter: /^string-width$/, namespace: 'file' }, ({ resolveDir }) => ({
+      path: relative(bundler.initialOptions.absWorkingDir, resolveDir),
+      namespace,
+    }));
+    bundler.onLoad({ filter: /^/, namespace }, ({ path }) => ({
+      contents: `export default (text, options) =>
+        typeof text === 'string' && /^[ -~]*$/.test(text) ? text.length : require('string-width').default(text, options);`,
+      resolveDir: join(bundler.initialOptions.absWorkingDir, path),
+    }));
+  },
+};
+
 /** The files of the bundles in dist/. */
 export const bundleFiles = ['program.bundle', 'program.bundle.map', 'program.cache', ...Object.keys(helpers)];
 
@@ -54,7 +75,7 @@ export async function makeBundle(root) {
     // The first line is for the hash.
     banner: { js: '\n(function (require, bundleUrl) {"use strict";' },
     footer: { js: 'return program;})' },
-    plugins: [ownLocations(root, 'bundleUrl', '.')],
+    plugins: [ownLocations(root, 'bundleUrl', '.'), lazyStringWidth],
   });
   for (const { path, text } of outputFiles) {
     const hash = createHash('sha256').update(text).digest('hex');

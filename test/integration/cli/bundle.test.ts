@@ -53,6 +53,18 @@ test('the bundle leaves out unused parts of zod and rxjs', async () => {
   expect(namesIn('/internal/operators/')).not.toContain('windowToggle.ts');
 });
 
+test('the help loads Unicode tables only for a text that needs them', async () => {
+  await writeFile(
+    join(folder, 'count.cjs'),
+    `Intl.Segmenter = class extends Intl.Segmenter { n = console.error('tables'); };`,
+  );
+  const help = (command: string) => node('--require=./count.cjs', 'dist/bin.js', command, '--help');
+  expect((await help('agent')).stderr).toBe('');
+  const { stdout, stderr } = await help('edit-config');
+  expect(stdout).toContain('postgresql.parameters.…');
+  expect(stderr).toContain('tables');
+});
+
 test.each(['lifeline/main.js', 'report/rest/front-thread.js'])('%s loads without any other module', async (entry) => {
   await cp(join(root, 'dist', entry), join(folder, 'dist', entry));
   const running = node(join('dist', entry));
