@@ -101,38 +101,39 @@ const tasks = {
   /** Without arguments the tour, or where CI is set, CI's selection and all checks. Arguments: see test-selection.ts. */
   async test(args) {
     await installDependencies();
-    const { tsImport } = await import('tsx/esm/api');
-    const { selectionOf, usage } = await tsImport('./test-selection.ts', import.meta.url);
+    const { selectionOf, usage } = await importTypeScript('./test-selection.ts');
     if (args.includes('--help')) return console.log(usage());
-    const { releaseParts } = await tsImport('./release/items.ts', import.meta.url);
+    const { releaseParts } = await importTypeScript('./release/items.ts');
     const parts = args.filter((arg) => arg !== '--release');
     // With further arguments these are vitest's, and the run is an ordinary one.
     if (parts.length < args.length && parts.every((part) => releaseParts.includes(part)))
       return runTypeScript('scripts/release/main.ts', parts);
     const { extent, suites, needs, vitest, budgets } = selectionOf(args, Boolean(process.env.CI));
     if (extent !== 'suite') process.env.SLOTKEEPER_TEST_EXTENT = extent;
+    const isWholeRun = args.every((arg) => ['--ci', '--long'].includes(arg));
+    const isCi = isWholeRun && extent === 'ci';
+    // Lint takes minutes of one core, and the preparations use only one.
+    const styleChecks = isCi ? check(['lint', 'format'], await newCode(), await shippedNode()) : noChecks;
     if (needs.length > 0) await runTypeScript('scripts/prerequisites.ts', needs);
     if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
     const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
     if (packages.size > 0) await tasks.package(['--fast', ...packages]);
-    const isWholeRun = args.every((arg) => ['--ci', '--long'].includes(arg));
     if (isWholeRun) await build();
-    const isCi = isWholeRun && extent === 'ci';
-    const linted = isCi ? (await tsImport('./new-code.ts', import.meta.url)).newCode() : ['.'];
     const demos = isCi ? [await runDemo(process.execPath, ['--ha=manage'])] : [];
     const node = isCi ? await builtForShippedNode() : process.execPath;
     if (isCi) demos.push(await runDemo(node));
-    // At the same time: lint takes minutes of one core. The tests that could mind come last.
-    const [checks, tests] = await Promise.all([
-      isWholeRun ? check(extent === 'tour' ? ['types', 'page'] : undefined, linted, node) : { passed: 0, failed: 0 },
+    // The tests that could mind the load of the checks come last.
+    const [style, checks, tests] = await Promise.all([
+      styleChecks,
+      isWholeRun ? check(extent === 'long' ? undefined : ['types', 'page']) : noChecks,
       runTests(vitest, budgets, node),
     ]);
     const runs = [...demos, tests];
     const sum = (field) => runs.reduce((total, each) => total + each[field], 0);
-    const passed = checks.passed + sum('passed');
+    const passed = style.passed + checks.passed + sum('passed');
     // A test that skips itself lacks a prerequisite.
     const isStrict = extent === 'ci' || extent === 'release';
-    const failed = checks.failed + sum('failed') + (isStrict ? sum('skipped') : 0);
+    const failed = style.failed + checks.failed + sum('failed') + (isStrict ? sum('skipped') : 0);
     if (extent === 'tour') say('this was the tour; `npm test -- --help` lists all suites');
     if (sum('skipped') > 0) say(`${sum('skipped')} skipped${isStrict ? ', which fails this run' : ''}`);
     console.log(`\n${passed} passed, ${failed} failed`);
@@ -293,6 +294,12 @@ const checks = {
   format: ['prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '.'],
 };
 
+const noChecks = { passed: 0, failed: 0 };
+
+async function newCode() {
+  return (await importTypeScript('./new-code.ts')).newCode();
+}
+
 /** At the same time: each of them uses one core for the most part. */
 async function check(names = Object.keys(checks), linted = ['.'], node = process.execPath) {
   const exitCodes = await Promise.all(
@@ -348,10 +355,18 @@ async function untilSandboxesAreGone() {
 
 let interruptedBy;
 
-/** Resolves to the Node.js of the packages, which is fetched on first use. */
-async function builtForShippedNode() {
+async function importTypeScript(file) {
   const { tsImport } = await import('tsx/esm/api');
-  const node = await (await tsImport('../test/sandbox/shipped-node.ts', import.meta.url)).shippedNode();
+  return tsImport(file, import.meta.url);
+}
+
+/** Resolves to the Node.js of the packages, which is fetched on first use. */
+async function shippedNode() {
+  return (await importTypeScript('../test/sandbox/shipped-node.ts')).shippedNode();
+}
+
+async function builtForShippedNode() {
+  const node = await shippedNode();
   await run(node, [join('scripts', 'bootstrap.js'), 'build']);
   return node;
 }
