@@ -48,7 +48,7 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
   });
   const serverOf = (name: string) => cluster().member(name).server;
   const findPrimary = (): Promise<string | null> => cluster().primaryUrl();
-  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 100 });
+  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 50 });
   const consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary });
   const rows = rowsThrough(writer, consumer);
   afterAll(async () => {

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
 import { leaderName, noKeys, type ClusterKeys } from '../../src/domain/cluster.ts';
 import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
-import { decodeKeys } from '../../src/consul/codec.ts';
+import { type Decoded, decodeKeys } from '../../src/consul/codec.ts';
 import { scopeKeys, type ScopeKeys } from '../../src/consul/keys.ts';
 import type { ConsulClient } from '../../src/consul/client.ts';
 import { clientOf } from './consul-client.ts';
@@ -137,9 +137,11 @@ export async function startCluster(sandbox: Sandbox, options: ClusterOptions): P
     });
   }
   const client = clientOf(consul.address, { token: consul.token ?? null });
+  let decoded: Decoded | null = null;
   const read = async (): Promise<ClusterKeys> => {
     const found = await client.readPrefix(keys.prefix, { index: 0, waitMs: 0, signal: AbortSignal.timeout(5_000) });
-    return found.entries.length === 0 ? noKeys : decodeKeys(keys, found, decodeDynamicConfig).keys;
+    decoded = found.entries.length === 0 ? null : decodeKeys(keys, found, decodeDynamicConfig, decoded);
+    return decoded?.keys ?? noKeys;
   };
   const cluster: SandboxCluster = {
     consul,

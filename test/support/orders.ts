@@ -25,7 +25,7 @@ export async function startWriter(
   const writer = new Writer({
     findPrimary,
     table: 'orders',
-    rowsPerSecond: 100,
+    rowsPerSecond: 50,
     timeoutMs: clientTimeoutMs,
     ...options,
   });

@@ -47,7 +47,7 @@ describe.each(await upgradableMajors(older))('from PostgreSQL %i to 18', { timeo
     },
   });
   const findPrimary = (): Promise<string | null> => cluster().primaryUrl();
-  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 100 });
+  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 50 });
   const consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary, remembers: true });
   const rows = rowsThrough(writer, consumer);
   let leader = '';

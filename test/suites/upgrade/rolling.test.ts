@@ -36,7 +36,7 @@ describe.each(starts)('from %s to this version, one host after the other', { tim
     },
   });
   const findPrimary = (): Promise<string | null> => cluster().primaryUrl();
-  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 100 });
+  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 50 });
   const consumer = new Consumer({ slot, publication: 'orders', findPrimary });
   const rows = rowsThrough(writer, consumer);
   let older: string;

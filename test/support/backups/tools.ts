@@ -45,6 +45,7 @@ log-path=${home}/log
 spool-path=${home}/spool
 log-level-console=warn
 start-fast=y
+compress-type=lz4
 expire-auto=n
 archive-timeout=30
 repo1-retention-full=9
