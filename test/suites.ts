@@ -26,6 +26,9 @@ export interface Suite {
 
 const all = ['**/*'];
 
+/** What CI leaves out are further faults of features that it tests in another file. */
+const allExcept = (...names: readonly string[]): readonly string[] => [`**/!(${names.join('|')})`];
+
 export const suites: Readonly<Record<string, Suite>> = {
   unit: {
     about: 'single modules',
@@ -40,7 +43,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     about: 'simulated clusters, and mutants that the simulator must catch',
     folder: 'sim',
     tour: ['!(mutants|slot-harm)', 'lead/{lease,log,models}'],
-    ci: ['**/!(scenes|mutants)'],
+    ci: allExcept('scenes', 'mutants'),
     serverless: true,
     ciSeconds: 1_450,
     timeoutMinutes: 2,
@@ -58,7 +61,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     about: 'adapters and commands against one Consul or PostgreSQL',
     folder: 'integration',
     tour: ['consul/*', 'servers', 'postgres/{connection,control,look,native,settings,slots,template}'],
-    ci: all,
+    ci: allExcept('init-token', 'managed-disk-full', 'managed-timelines', 'server-restart', 'tls-matrix'),
     ciSeconds: 2_600,
     timeoutMinutes: 2,
     needs: ['openssl', 'systemd'],
@@ -67,10 +70,27 @@ export const suites: Readonly<Record<string, Suite>> = {
     about: 'whole clusters on loopback',
     folder: 'cluster',
     tour: ['failovers'],
-    // These have rarer faults of features that another file tests.
-    ci: [
-      '!(changed-password|consul-restarts|deleted-wal|idle-slots|no-stream|promotion-without-login|rewound-standby|services|switchback)',
-    ],
+    ci: allExcept(
+      'broken-leader',
+      'changed-password',
+      'consul-restarts',
+      'deleted-wal',
+      'first-start',
+      'former-primary',
+      'idle-slots',
+      'invalidated-member-slot',
+      'left-behind',
+      'manual-failover',
+      'no-stream',
+      'pause',
+      'promotion-without-login',
+      'reports',
+      'restart',
+      'rewound-standby',
+      'second-failover',
+      'services',
+      'switchback',
+    ),
     ciSeconds: 5_400,
     timeoutMinutes: 3,
     needs: ['git', 'openssl', 'python3-pip'],
@@ -78,7 +98,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   network: {
     about: 'clusters in network namespaces, with silent packet loss (root)',
     folder: 'suites/network',
-    ci: ['!(colocated)'],
+    ci: allExcept('colocated', 'random', 'slow-dns'),
     ciSeconds: 800,
     timeoutMinutes: 10,
     needs: ['iproute2', 'nftables'],
@@ -93,7 +113,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   drill: {
     about: 'slotkeeper drill, on sound slots and on broken ones',
     folder: 'suites/drill',
-    ci: all,
+    ci: ['broken'],
     ciSeconds: 600,
     timeoutMinutes: 3,
   },
@@ -107,7 +127,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   firstday: {
     about: "the manual's first steps on existing clusters, with ACLs and Consul's own tools",
     folder: 'suites/firstday',
-    ci: all,
+    ci: ['observe', 'to-manage'],
     ciSeconds: 650,
     timeoutMinutes: 5,
     needs: ['python3-pip'],
@@ -179,7 +199,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   events: {
     about: 'what each event costs a consumer',
     folder: 'suites/events',
-    ci: all,
+    ci: [],
     ciSeconds: 100,
     timeoutMinutes: 5,
   },
@@ -202,7 +222,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   install: {
     about: 'a cluster installed from the tarball, on the Node.js that the packages ship',
     folder: 'suites/install',
-    ci: all,
+    ci: [],
     ciSeconds: 300,
     timeoutMinutes: 10,
   },

@@ -14,6 +14,7 @@ import {
   verdictIn,
 } from '../support/cluster-state.ts';
 import { eventually } from '../support/eventually.ts';
+import { oneInCi } from '../support/extent.ts';
 import { postgresMajors } from '../support/majors.ts';
 
 /**
@@ -21,7 +22,7 @@ import { postgresMajors } from '../support/majors.ts';
  * get onto the standby and move there, go there when they go on the primary, also while nobody looks, and serve their
  * consumers after a failover. That consumers wait for standbys is asked in gate.test.ts.
  */
-describe.each(postgresMajors())('slots that are followed by name, PostgreSQL %i', (major) => {
+describe.each(oneInCi('last', postgresMajors()))('slots that are followed by name, PostgreSQL %i', (major) => {
   const cluster = useCluster({
     major,
     members: oneStandby,

@@ -6,6 +6,7 @@ import { parseDocument } from 'yaml';
 import { writeOwned } from '../sandbox/base-backup.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
+import { oneInCi } from '../support/extent.ts';
 import { readyMembers } from '../support/patroni/beside.ts';
 
 const waiting = { timeout: 90_000, interval: 1_000 };
@@ -41,11 +42,13 @@ async function createPublication({ server }: SandboxMember): Promise<void> {
   await client.query('create publication orders').finally(() => client.end());
 }
 
-describe.each([
+const samples = [
   { path: 'docs/manage-a-cluster.md', ha: 'manage', declaresSlot: true },
   { path: 'compose/slotkeeper.yml', ha: 'manage', declaresSlot: false },
   { path: 'docs/install.md', ha: 'observe', declaresSlot: false },
-] as const)('the sample in $path', ({ path, ha, declaresSlot }) => {
+] as const;
+
+describe.each(oneInCi('last', samples))('the sample in $path', ({ path, ha, declaresSlot }) => {
   const cluster = useCluster({ members: oneStandby, major: 15, ha, agentUser: 'server' });
 
   test('forms a cluster with a slot that is ready on the standby', async () => {

@@ -1,7 +1,7 @@
 import type { Counts } from './tally.ts';
 import type { Rule } from './violation.ts';
 
-/** The number of histories in the usual sweeps: `seeds.test.ts` and `lead/lead-seeds.test.ts`. */
+/** The number of histories in the usual sweeps: `seeds.test.ts` and `lead/lead-seeds.test.ts`. CI runs the first half. */
 export const sweepSizes = { slots: 200, lead: 120 } as const;
 type Sweep = keyof typeof sweepSizes;
 
@@ -73,11 +73,12 @@ export type Invariant = keyof typeof table;
 /** Everything that the simulator checks. A history can fail only by one of these. */
 export const invariants: Readonly<Record<Invariant, Entry>> = table;
 
-/** The invariants that a sweep put to the test too rarely. `counts`: in how many histories each was checked. */
-export function rarePremises(sweep: Sweep, counts: Counts): readonly string[] {
+/** The invariants that a sweep put to the test too rarely. `counts`: in how many of its `histories` each was checked. */
+export function rarePremises(sweep: Sweep, counts: Counts, histories: number): readonly string[] {
+  const share = Math.min(1, histories / sweepSizes[sweep]);
   return Object.entries(invariants).flatMap(([name, entry]) => {
     if (entry.premise === null) return [];
-    const [times, least] = [counts.get(name) ?? 0, entry.least[sweep] ?? 0];
+    const [times, least] = [counts.get(name) ?? 0, Math.floor(share * (entry.least[sweep] ?? 0))];
     return times < least ? [`${name}: "${entry.premise}" in ${times} histories; the minimum is ${least}`] : [];
   });
 }

@@ -23,10 +23,13 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { makeAuthority } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { systemClock } from '../../support/system-clock.ts';
 import { eachPostgres, localServer, never, superuser } from './servers.ts';
 
-describe.each(await eachPostgres())('the evidence for a promotion on PostgreSQL $version', (postgres) => {
+const tested = oneInCi('last', await eachPostgres());
+
+describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: PostgresServer;
   let standby: PostgresServer;

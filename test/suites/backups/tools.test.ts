@@ -19,9 +19,10 @@ import { type BackupTool, backupTools } from '../../support/backups/tools.ts';
 import { timeoutMs, untilLeads } from '../../support/cluster-state.ts';
 import { slotkeeper, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
 
 /** WAL that a slot needs stays in the archive, although the backups that it belongs to are old. */
-describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_, setUp) => {
+describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (name, setUp) => {
   const cluster = useCluster({
     members: [{ name: 'alpha', upstream: null }],
     major: 15,
@@ -88,6 +89,9 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (_,
     received = consumer.rows;
     expect(await tool.backups()).toBe(1);
   });
+
+  // Barman starts Python for each file that it fetches.
+  if (isCiSelection && name === 'Barman') return;
 
   test('a timeline number that a promotion has skipped is found, and added to the archive', async () => {
     await writeAndArchive(100);

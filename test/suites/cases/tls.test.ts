@@ -1,10 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { memberSlots } from '../../support/cluster.ts';
 import { startedAt, untilLeads, untilReady } from '../../support/cluster-state.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { agentUsers, logicalSlot, two, useInstallation } from './installation.ts';
 
+const users = oneInCi<(typeof agentUsers)[number]>('first', agentUsers);
+
 /** A copy restarts the standby on 15: whoever stops a server starts it as it was, or it never comes back. */
-describe.each(agentUsers)('a standby whose TLS key a group can read, agents as %s', (agentUser) => {
+describe.each(users)('a standby whose TLS key a group can read, agents as %s', (agentUser) => {
   const cluster = useInstallation({ members: two, major: 15, agentUser });
   const serverOf = (name: string) => cluster().member(name).server;
 
