@@ -90,6 +90,14 @@ describe('L7: data that may hold WAL of no term', () => {
     // A term of a lost Consul is higher, too, but another member has led on its timeline since.
     expect(kindsOf(stopped(aDisk({}, { term: wrote(50) }), null, vacantKeys()))).not.toContain('start_server');
   });
+
+  test('without a leader, a former leader waits if it has written on a later timeline than that of its term', () => {
+    const keys = vacantKeys({ terms: aKey([aTerm({ leader: 'beta' })]) });
+    const onTimeline = (timeline: number): View => stopped(aDisk({ timeline }, { term: wrote(term) }), null, keys);
+    expect(kindsOf(onTimeline(1))).toContain('start_server');
+    expect(kindsOf(onTimeline(2))).not.toContain('start_server');
+    expect(holdOf(onTimeline(2), 'server')).toMatch(/^there is no leader, and its server accepted/);
+  });
 });
 
 describe('a standby that runs', () => {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { severalPrimaries } from '../../../../src/slots/plan/leader-key.ts';
 import { wantedSlotHistory } from '../../../../src/slots/plan/slot-history.ts';
 import { statusChange, wantedStatus } from '../../../../src/slots/plan/status.ts';
 import { beyondAtPromotion, closedBecause, furthestRead, passingOf } from '../../../../src/slots/view/positions.ts';
@@ -135,6 +136,16 @@ describe('a promotion by somebody else', () => {
     expect(closedBecause(view)).toEqual({ code: 'positions_to_pass' });
     expect(closedBecause(passed(view))).toBeNull();
     expect(kindsOf(passed(view))).toContain('acquire_leader');
+  });
+
+  test('does not wait for the session of the dead primary to end', () => {
+    const view = after(aView('beta'), [
+      { kind: 'keys', keys: someKeys({ index: 105 }) },
+      look({ timeline: 2, currentLsn: 0x5200n, slots: [aLogicalSlot()] }),
+      { kind: 'timeline_history', timeline: 2, switches: [{ timeline: 1, lsn: 0x5000n, reason: '' }] },
+    ]);
+    expect(severalPrimaries(view)).toEqual({ code: 'several_primaries', members: ['alpha', 'beta'] });
+    expect(kindsOf(view)).toContain('pass_positions');
   });
 
   test('keeps the leader from writing status until the positions are passed', () => {
