@@ -10,11 +10,10 @@ import { eventually } from '../../support/eventually.ts';
 import { followHint } from '../../support/hints/follow.ts';
 import { consume } from '../../support/hints/rows.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
-import { editFile } from '../../support/member-file.ts';
-import { patroniOf, writeCommonFile } from '../../support/patroni/agent.ts';
 import { startBeside } from '../../support/patroni/beside.ts';
 import { typeWithPatronictl } from '../../support/patroni/ctl.ts';
 import { fetchPatroni, type Patroni } from '../../support/patroni/fetch.ts';
+import { startManager } from '../../support/patroni/managers.ts';
 import { agentKeys } from '../../support/verdict/reports.ts';
 
 describe('hints beside Patroni', () => {
@@ -48,11 +47,7 @@ describe('hints beside Patroni', () => {
   beforeAll(async () => {
     patroni = await fetchPatroni();
     for (const member of [alpha(), beta()]) {
-      await writeCommonFile(member);
-      await editFile(member, (file) => {
-        delete file.ha;
-      });
-      await patroniOf(cluster().sandbox, patroni, member).start();
+      await startManager(cluster(), member.name, 'patroni');
       await untilWhole(cluster(), ['alpha', member.name]);
       await startBeside(cluster().sandbox, member);
     }

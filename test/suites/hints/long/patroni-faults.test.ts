@@ -6,10 +6,8 @@ import { suspendPostmaster } from '../../../support/hints/faults.ts';
 import { followHint } from '../../../support/hints/follow.ts';
 import { consume, markRow } from '../../../support/hints/rows.ts';
 import { untilWhole } from '../../../support/managed-cluster.ts';
-import { editFile } from '../../../support/member-file.ts';
-import { patroniOf, writeCommonFile } from '../../../support/patroni/agent.ts';
 import { readyMembers, startBeside } from '../../../support/patroni/beside.ts';
-import { fetchPatroni } from '../../../support/patroni/fetch.ts';
+import { startManager } from '../../../support/patroni/managers.ts';
 
 describe('hints for a faulty server, beside Patroni', { timeout: 5 * timeoutMs }, () => {
   const cluster = useCluster({
@@ -29,13 +27,8 @@ describe('hints for a faulty server, beside Patroni', { timeout: 5 * timeoutMs }
   const beta = () => cluster().member('beta');
 
   beforeAll(async () => {
-    const patroni = await fetchPatroni();
     for (const member of [alpha(), beta()]) {
-      await writeCommonFile(member);
-      await editFile(member, (file) => {
-        delete file.ha;
-      });
-      await patroniOf(cluster().sandbox, patroni, member).start();
+      await startManager(cluster(), member.name, 'patroni');
       await untilWhole(cluster(), ['alpha', member.name]);
       await startBeside(cluster().sandbox, member);
     }
