@@ -6,8 +6,8 @@ import { extent } from './test/support/extent.ts';
 import { Interleaving } from './test/support/interleaving.ts';
 
 const cores = availableParallelism();
-/** Tests with real servers often wait, so one more runs than there are cores. Further ones only make time limits expire. */
-const serverWorkers = Math.min(6, cores + 1);
+/** Tests with real servers often wait, so two more run than there are cores. Further ones only make time limits expire. */
+const serverWorkers = Math.min(6, cores + 2);
 
 /** The Node.js of the packages runs the test files itself. Vite translates them into code that runs slower. */
 const isNative = Number.parseInt(process.versions.node, 10) >= 26;

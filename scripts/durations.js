@@ -1,7 +1,10 @@
 // A reporter for vitest: records the seconds of each test file, and prints each suite's sum beside its budget.
 
-import { writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import process from 'node:process';
+
+const record = 'test-seconds.json';
+const slowestFirst = (a, b) => b.seconds - a.seconds;
 
 export default class Durations {
   onTestRunEnd(modules) {
@@ -10,10 +13,16 @@ export default class Durations {
       const seconds = Math.round((setupDuration + collectDuration + duration) / 100) / 10;
       return { suite: module.project.name, file: module.relativeModuleId, seconds };
     });
-    files.sort((a, b) => b.seconds - a.seconds);
-    writeFileSync('test-seconds.json', `${JSON.stringify(files, null, 2)}\n`);
-    for (const line of budgetTable(files, JSON.parse(process.env.SLOTKEEPER_BUDGETS))) console.log(line);
+    // CI runs its suites in two parts.
+    const ofOtherSuites = recorded().filter(({ suite }) => !files.some((file) => file.suite === suite));
+    writeFileSync(record, `${JSON.stringify([...files, ...ofOtherSuites].sort(slowestFirst), null, 2)}\n`);
+    for (const line of budgetTable(files.sort(slowestFirst), JSON.parse(process.env.SLOTKEEPER_BUDGETS)))
+      console.log(line);
   }
+}
+
+function recorded() {
+  return existsSync(record) ? JSON.parse(readFileSync(record, 'utf8')) : [];
 }
 
 /** `files`: the slowest first. `budgets`: seconds by suite. */
@@ -26,5 +35,5 @@ function budgetTable(files, budgets) {
     const excess = sum > budget ? `  over its budget; slowest: ${own[0].file}, ${Math.round(own[0].seconds)} s` : '';
     return [row(suite, own.length, sum, budget) + excess];
   });
-  return ['', row('suite', 'files', 'seconds', 'budget'), ...rows, 'Each file is in test-seconds.json.'];
+  return ['', row('suite', 'files', 'seconds', 'budget'), ...rows, `Each file is in ${record}.`];
 }

@@ -108,36 +108,20 @@ const tasks = {
     // With further arguments these are vitest's, and the run is an ordinary one.
     if (parts.length < args.length && parts.every((part) => releaseParts.includes(part)))
       return runTypeScript('scripts/release/main.ts', parts);
-    const { extent, suites, needs, vitest, budgets } = selectionOf(args, Boolean(process.env.CI));
+    const selection = selectionOf(args, Boolean(process.env.CI));
+    const { extent } = selection;
     if (extent !== 'suite') process.env.SLOTKEEPER_TEST_EXTENT = extent;
     const isWholeRun = args.every((arg) => ['--ci', '--long'].includes(arg));
-    const isCi = isWholeRun && extent === 'ci';
-    // Lint takes minutes of one core, and the preparations use only one.
-    const styleChecks = isCi ? check(['lint', 'format'], await newCode(), await shippedNode()) : noChecks;
-    if (needs.length > 0) await runTypeScript('scripts/prerequisites.ts', needs);
-    if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
-    const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
-    if (packages.size > 0) await tasks.package(['--fast', ...packages]);
-    if (isWholeRun) await build();
-    const demos = isCi ? [await runDemo(process.execPath, ['--ha=manage'])] : [];
-    const node = isCi ? await builtForShippedNode() : process.execPath;
-    if (isCi) demos.push(await runDemo(node));
-    // The tests that could mind the load of the checks come last.
-    const [style, checks, tests] = await Promise.all([
-      styleChecks,
-      isWholeRun ? check(extent === 'long' ? undefined : ['types', 'page']) : noChecks,
-      runTests(vitest, budgets, node),
-    ]);
-    const runs = [...demos, tests];
-    const sum = (field) => runs.reduce((total, each) => total + each[field], 0);
-    const passed = style.passed + checks.passed + sum('passed');
+    const runs = isWholeRun && extent === 'ci' ? await runCi(selection) : await runSelection(selection, isWholeRun);
+    const sum = (field) => runs.reduce((total, each) => total + (each[field] ?? 0), 0);
+    const passed = sum('passed');
     // A test that skips itself lacks a prerequisite.
     const isStrict = extent === 'ci' || extent === 'release';
-    const failed = style.failed + checks.failed + sum('failed') + (isStrict ? sum('skipped') : 0);
+    const failed = sum('failed') + (isStrict ? sum('skipped') : 0);
     if (extent === 'tour') say('this was the tour; `npm test -- --help` lists all suites');
     if (sum('skipped') > 0) say(`${sum('skipped')} skipped${isStrict ? ', which fails this run' : ''}`);
     console.log(`\n${passed} passed, ${failed} failed`);
-    const exitCode = runs.find((each) => each.exitCode !== 0)?.exitCode;
+    const exitCode = runs.find((each) => each.exitCode > 0)?.exitCode;
     if (failed > 0 || exitCode !== undefined) process.exitCode = exitCode ?? 1;
   },
 
@@ -291,20 +275,14 @@ const checks = {
   types: [compiler, '-p', '.', '--incremental'],
   page: [compiler, '-p', 'src/page', '--noEmit'],
   lint: ['eslint/bin/eslint.js', '--no-warn-ignored'],
-  format: ['prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '.'],
+  format: ['prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '--ignore-unknown'],
 };
 
-const noChecks = { passed: 0, failed: 0 };
-
-async function newCode() {
-  return (await importTypeScript('./new-code.ts')).newCode();
-}
-
-/** At the same time: each of them uses one core for the most part. */
-async function check(names = Object.keys(checks), linted = ['.'], node = process.execPath) {
+/** At the same time: each of them uses one core for the most part. `files`: what `lint` and `format` look at. */
+async function check(names = Object.keys(checks), files = ['.'], node = process.execPath) {
   const exitCodes = await Promise.all(
     names.map(async (name) => {
-      const [script, ...args] = name === 'lint' ? [...checks.lint, ...linted] : checks[name];
+      const [script, ...args] = name === 'lint' || name === 'format' ? [...checks[name], ...files] : checks[name];
       const exitCode = await runToEnd(node, [join('node_modules', script), ...args]);
       say(`check ${name}: ${exitCode === 0 ? 'ok' : 'FAILED'}`);
       return exitCode;
@@ -312,6 +290,45 @@ async function check(names = Object.keys(checks), linted = ['.'], node = process
   );
   const passed = exitCodes.filter((exitCode) => exitCode === 0).length;
   return { passed, failed: exitCodes.length - passed };
+}
+
+async function runSelection({ extent, suites, needs, vitest, budgets }, isWholeRun) {
+  if (needs.length > 0) await runTypeScript('scripts/prerequisites.ts', needs);
+  await prepareFor(suites);
+  if (!isWholeRun) return [await runTests(vitest, budgets, process.execPath)];
+  await build();
+  // The tests that could mind the load of the checks come last.
+  return Promise.all([
+    check(extent === 'tour' ? ['types', 'page'] : undefined),
+    runTests(vitest, budgets, process.execPath),
+  ]);
+}
+
+/** The preparations use only one core, so the checks and the tests without servers run beside them. */
+async function runCi({ suites, needs, budgets }) {
+  const { partOfCi } = await importTypeScript('./test-selection.ts');
+  const { newCode } = await importTypeScript('./new-code.ts');
+  const node = await shippedNode();
+  const prepare = async () => {
+    await prepareFor(suites);
+    const types = await check(['types', 'page']);
+    await build();
+    const managed = await runDemo(process.execPath, ['--ha=manage']);
+    return [types, managed, await runDemo(await builtForShippedNode())];
+  };
+  const early = await Promise.all([
+    check(['lint', 'format'], newCode(), node),
+    runTypeScript('scripts/prerequisites.ts', needs).then(() =>
+      Promise.all([prepare(), runTests(partOfCi('serverless'), budgets, node)]),
+    ),
+  ]);
+  return [...early.flat(2), await runTests(partOfCi('servers'), budgets, node)];
+}
+
+async function prepareFor(suites) {
+  if (suites.some((suite) => !suite.serverless)) await runTypeScript('scripts/setup.ts', []);
+  const packages = new Set(suites.flatMap((suite) => suite.packages ?? []));
+  if (packages.size > 0) await tasks.package(['--fast', ...packages]);
 }
 
 async function runDemo(node, args = []) {

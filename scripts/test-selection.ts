@@ -41,6 +41,12 @@ export function selectionOf(args: readonly string[], isCi: boolean): Selection {
   };
 }
 
+/** The arguments of vitest for CI's suites of one kind. */
+export function partOfCi(kind: 'serverless' | 'servers'): readonly string[] {
+  const names = suitesIn('ci').filter((name) => (suites[name]?.serverless ? 'serverless' : 'servers') === kind);
+  return selectionOf([...names, '--ci'], true).vitest;
+}
+
 function suitesIn(extent: Extent): readonly string[] {
   if (extent === 'suite' || extent === 'long') return basic;
   if (extent === 'release') return Object.keys(suites);
