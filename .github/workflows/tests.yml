@@ -64,7 +64,7 @@ jobs:
           curl --fail --silent --show-error --retry 3 --remote-name-all "${base}_linux_amd64.zip" "${base}_SHA256SUMS"
           sha256sum --check --ignore-missing "consul_${VERSION}_SHA256SUMS"
           unzip "consul_${VERSION}_linux_amd64.zip" consul -d /usr/local/bin
-      - run: .ci/run integration firstday --ci integration/consul/ integration/cli/init integration/samples suites/firstday/
+      - run: .ci/run integration firstday --release integration/consul/ integration/cli/init integration/samples suites/firstday/
         env:
           CONSUL_BIN: /usr/local/bin/consul
 

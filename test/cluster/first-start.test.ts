@@ -4,7 +4,6 @@ import { Consumer } from '../demo/consumer.ts';
 import { timeoutMs, untilReady, untilSlots } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
-import { oneInCi } from '../support/extent.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 import { startsOf } from '../support/server-starts.ts';
@@ -14,7 +13,7 @@ import { overlappingTransactions } from '../support/transactions.ts';
  * Below PostgreSQL 16 a server reads the files of a slot only when it starts. Some transaction always runs, and catalog rows that older
  * slots need go all the time: a slot that was copied wrong loses rows, or ends the server that decodes from it.
  */
-describe.each(oneInCi('first', await completePostgres()))(
+describe.each(await completePostgres())(
   'a standby that is new, PostgreSQL $version',
   { timeout: 4 * timeoutMs },
   ({ major }) => {

@@ -4,6 +4,7 @@ import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
 import { allStoredFiles } from '../../src/domain/stored-files.ts';
 import { suites } from '../suites.ts';
+import { runsInCi } from '../support/runs-in-ci.ts';
 import { citationsIn, isNamedIn, type NamedTest, rulesIn, titlesIn } from '../support/spec.ts';
 
 /** The rules of `src/README.md` on who may import whom, held against the files themselves. */
@@ -387,6 +388,13 @@ describe('the rules in the SPEC files', () => {
     expect(missing).toEqual([]);
     const untested = rules.filter((rule) => rule.tests.length === 0 && !rule.number.startsWith('N'));
     expect(untested.map(({ number }) => number)).toEqual([]);
+  });
+
+  test('have a test that CI runs, except a few whose tests take minutes', () => {
+    // A file without tests has scenes of the simulator.
+    const isInCi = ({ file }: NamedTest): boolean => !file.endsWith('.test.ts') || runsInCi(file);
+    const leftOut = rules.filter(({ tests: named }) => named.length > 0 && !named.some(isInCi));
+    expect(leftOut.map(({ number }) => number).join(' ')).toBe('S3.20 S3.23 S3.24 S3.25 S3.27 L13 L14.1 L14.2');
   });
 
   test('are there where comments, tests and the simulator cite their numbers', () => {

@@ -1,12 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { matchesGlob } from 'node:path';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { hint, joined, onlyCommandOf, stepsOf, textOf, withFixAsText } from '../../src/domain/hints/hint.ts';
 import { example, step } from '../../src/domain/hints/steps.ts';
 import { actionOf, type Entry } from '../../src/domain/runbook/entry.ts';
 import { problemEntries } from '../../src/domain/runbook/problems.ts';
-import { suites } from '../suites.ts';
+import { runsInCi } from '../support/runs-in-ci.ts';
 
 const root = new URL('../../', import.meta.url);
 
@@ -43,13 +42,6 @@ function literalsAt(path: string): [file: string, text: string][] {
 }
 
 const followed = literalsAt('steps');
-
-function runsInCi(file: string): boolean {
-  return Object.values(suites).some(
-    ({ folder, ci }) =>
-      !file.includes('/long/') && ci.some((pattern) => matchesGlob(file, `test/${folder}/${pattern}.test.ts`)),
-  );
-}
 
 test('a test follows every step', () => {
   expect(Object.keys(example).filter((name) => !followed.some(([, one]) => one === name))).toEqual([]);

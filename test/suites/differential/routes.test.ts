@@ -1,15 +1,20 @@
 import { test } from 'vitest';
 import { type Route, expectSameOutput } from '../../support/differential/routes.ts';
+import { isCiSelection } from '../../support/extent.ts';
 
 /**
- * The routes that need this suite in CI. The cluster suite has failovers with file copies, templates, a returning primary and a
+ * The routes that need this suite most. The cluster suite has failovers with file copies, templates, a returning primary and a
  * second site. long/matrix.test.ts has all routes and versions, each with a drill.
  */
-test.each<[Route, number, number]>([
+const routes: readonly [Route, number, number][] = [
   ['foreign copy', 18, 2],
   ['native', 18, 4],
   ['restore', 18, 5],
   ['clone', 15, 6],
-])('%s on PostgreSQL %i, seed %i: a ready copy decodes like the original', (route, major, seed) =>
-  expectSameOutput(route, major, seed, { drills: route === 'native' }),
+];
+
+// The suite integration has restores and clones too.
+test.each(isCiSelection ? routes.slice(0, 2) : routes)(
+  '%s on PostgreSQL %i, seed %i: a ready copy decodes like the original',
+  (route, major, seed) => expectSameOutput(route, major, seed, { drills: route === 'native' }),
 );

@@ -4,11 +4,10 @@ import { Writer } from '../../demo/writer.ts';
 import { timeoutMs, untilLeads, untilReady, untilSlots, untilSynchronous } from '../../support/cluster-state.ts';
 import { cascade, memberSlots, useCluster } from '../../support/cluster.ts';
 import { countEvent } from '../../support/event-cost.ts';
-import { oneInCi } from '../../support/extent.ts';
 import { clusterVariants } from '../../support/majors.ts';
 import { rowsThrough } from '../../support/rows-through.ts';
 
-const tested = oneInCi('first', clusterVariants());
+const tested = clusterVariants();
 
 /** What a consumer sees of a failover and of a switchover, where a standby is promoted at once. */
 describe.each(tested)('PostgreSQL %i, %s', { timeout: 6 * timeoutMs }, (major, method, failoverSlots) => {

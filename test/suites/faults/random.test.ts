@@ -3,7 +3,6 @@ import { afterEach, describe, test } from 'vitest';
 import type { Writer } from '../../demo/writer.ts';
 import type { SandboxCluster } from '../../sandbox/cluster.ts';
 import { useReplaceableCluster } from '../../support/cluster.ts';
-import { isCiSelection } from '../../support/extent.ts';
 import { endure } from '../../support/faults/round.ts';
 import { forFaults, startLoad } from '../../support/faults/under-load.ts';
 import { describeTrouble, exclusiveIn, someTroubles, sufferAll } from '../../support/faults/troubles.ts';
@@ -12,7 +11,7 @@ import { Random } from '../../sim/random.ts';
 // SLOTKEEPER_FAULT_SEED=n begins with that round's troubles, SLOTKEEPER_FAULT_ROUNDS=n plays so many. A seed gives the same
 // troubles at the same moments; what the servers make of them is theirs.
 const first = Number(process.env['SLOTKEEPER_FAULT_SEED'] ?? 1);
-const rounds = Number(process.env['SLOTKEEPER_FAULT_ROUNDS'] ?? (isCiSelection ? 1 : 30));
+const rounds = Number(process.env['SLOTKEEPER_FAULT_ROUNDS'] ?? 30);
 
 /** Several troubles at once, on any members and at any moment, in a cluster that has been through all those before. */
 describe('at random moments', () => {

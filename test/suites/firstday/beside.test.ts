@@ -1,7 +1,6 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
-import { isCiSelection } from '../../support/extent.ts';
 import { commandsOfPage, Operator, type Tokens } from '../../support/firstday/operator.ts';
 import { startTraffic, type Traffic } from '../../support/firstday/traffic.ts';
 import { editFile } from '../../support/member-file.ts';
@@ -16,7 +15,7 @@ const ignored = [
   { name: 'cdc', type: 'logical' },
 ];
 
-describe.each(isCiSelection ? [15] : [15, 18])('the first day beside Patroni on PostgreSQL %i', (major) => {
+describe.each([15, 18])('the first day beside Patroni on PostgreSQL %i', (major) => {
   const cluster = useCluster({
     scope: 'shop',
     members: oneStandby,

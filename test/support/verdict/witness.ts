@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { tableSyncSlotPattern } from '../../../src/domain/slot.ts';
 import { isTemplateName } from '../../../src/domain/template.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
+import { isCiSelection } from '../extent.ts';
 import type { WritableRun } from './evidence.ts';
 
 /**
@@ -21,9 +22,11 @@ const passive = {
   reconnectMs: 500,
   query: `select current_setting('transaction_read_only') = 'off' as writable, pg_postmaster_start_time()::text as started`,
 };
+/** At 5 ms, the writes on three servers take a quarter of a core. */
+const writesEveryMs = isCiSelection ? 20 : 5;
 const writing = {
-  everyMs: 5,
-  reconnectMs: 5,
+  everyMs: writesEveryMs,
+  reconnectMs: writesEveryMs,
   query: `select case when pg_is_in_recovery() then false else pg_logical_emit_message(true, 'witness', '') is not null end
             as writable, pg_postmaster_start_time()::text as started`,
 };
