@@ -137,8 +137,15 @@ describe.each(await eachPostgres())('changing settings of PostgreSQL $version', 
       for (const form of [bare, `${bare}/`, `${bare}?application_name=two`, `${bare}/?application_name=two`]) {
         await setConninfo(form);
         await below.setUpstreamDatabase(database, never);
+        // `streams` alone could still see the database of the previous form.
+        const value = await eventually(
+          async () => {
+            const shown = await show(standby, 'primary_conninfo');
+            return shown !== form && shown;
+          },
+          { what: 'the reload' },
+        );
         await streams();
-        const value = await show(standby, 'primary_conninfo');
         expect(value.startsWith(form)).toBe(true);
         expect(databaseOf(value)).toBe(database);
       }
