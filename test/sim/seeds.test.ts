@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { isCiSelection, isQuick } from '../support/extent.ts';
-import { rarePremises, sweepSizes } from './invariants.ts';
+import { rarePremises, sweepSizes, sweepSizesInCi } from './invariants.ts';
 import { runSeeds, summary } from './many-seeds.ts';
 import { explain, runSeed } from './run-seed.ts';
 import { seedsOf } from './seed-range.ts';
@@ -10,7 +10,7 @@ const wantedSeed = process.env['SLOTKEEPER_SEED'];
 const wantedSeeds = process.env['SLOTKEEPER_SEEDS'];
 
 /** Without a wish. Seeds are the same everywhere; more of them are run by SLOTKEEPER_SEEDS=10000 npm test -- sim. */
-const usual = isQuick ? 60 : sweepSizes.slots / (isCiSelection ? 2 : 1);
+const usual = isQuick ? 60 : (isCiSelection ? sweepSizesInCi : sweepSizes).slots;
 
 if (wantedSeed !== undefined) {
   test(`seed ${wantedSeed} breaks no rule`, { timeout: 0 }, async () => {
@@ -23,7 +23,7 @@ if (wantedSeed !== undefined) {
     const done = await runSeeds(seeds);
     console.info(summary(done));
     if (done.violation !== null) expect.fail(done.violation);
-    if (done.seeds >= sweepSizes.slots / 2) expect(rarePremises('slots', done.counts, done.seeds)).toEqual([]);
+    if (done.seeds >= sweepSizesInCi.slots) expect(rarePremises('slots', done.counts, done.seeds)).toEqual([]);
   });
 
   test('the same seed does the same, in this process and in another', { timeout: 0 }, async () => {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { AgentPorts } from '../../src/agent/agent-ports.ts';
 import type { TxnOperation } from '../../src/consul/port.ts';
+import { oneInCi } from '../support/extent.ts';
 import { withoutGaps } from './mutants.ts';
 import { seedsOf } from './seed-range.ts';
 import { graceSeconds, type HarmReport, runHarmSeed } from './slot-harm.ts';
@@ -42,13 +43,19 @@ function alwaysDrained(ports: AgentPorts): AgentPorts {
   return { ...ports, server: { ...ports.server, isDrained: () => Promise.resolve(true) } };
 }
 
-test.each([
+const mutants = [
   ['there is no grace period', translating(`"removal_grace":${graceSeconds}`, '"removal_grace":0'), 'unprotected'],
   ['undelivered changes are overlooked', alwaysDrained, 'unprotected'],
   ['drops are not recorded', translating('"no_drops"', '"drops"'), 'unrecorded_drop'],
   ['gaps are not recorded', withoutGaps, 'unrecorded_gap'],
-] as const)('the property fails for a mutant in which %s', { timeout: 0 }, async (_name, ports, expected) => {
-  let harm: HarmReport['harm'] = null;
-  for (let seed = 1; seed <= 60 && harm === null; seed += 1) ({ harm } = await runHarmSeed(seed, { ports }));
-  expect(harm).toBe(expected);
-});
+] as const;
+
+test.each(oneInCi('first', mutants))(
+  'the property fails for a mutant in which %s',
+  { timeout: 0 },
+  async (_name, ports, expected) => {
+    let harm: HarmReport['harm'] = null;
+    for (let seed = 1; seed <= 60 && harm === null; seed += 1) ({ harm } = await runHarmSeed(seed, { ports }));
+    expect(harm).toBe(expected);
+  },
+);

@@ -13,6 +13,7 @@ import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/p
 import { Sandbox } from '../../sandbox/processes.ts';
 import { makeAuthority } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { postgresMajors } from '../../support/majors.ts';
 import { consulForTest, type ConsulForTest } from '../../support/servers.ts';
 import { aMember } from '../../support/turns.ts';
@@ -21,7 +22,7 @@ const never = new AbortController().signal;
 /** From here on a subscription can use a foreign server. */
 const serversSince = 19;
 
-describe.each(postgresMajors())('slotkeeper subscriptions, PostgreSQL %i', (major) => {
+describe.each(oneInCi('last', postgresMajors()))('slotkeeper subscriptions, PostgreSQL %i', (major) => {
   let sandbox: Sandbox;
   let place: ConsulForTest;
   let publisher: PostgresServer;

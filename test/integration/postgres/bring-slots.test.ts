@@ -5,11 +5,14 @@ import type { DiskState } from '../../../src/domain/disk.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { readLedgerFile } from '../../../src/postgres/files/ledger.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { allowed, type ManagedMember, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 
-describe.each(await completePostgres())('slots before the first start, PostgreSQL $version', (postgres) => {
+const tested = oneInCi('first', await completePostgres());
+
+describe.each(tested)('slots before the first start, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let one: ManagedMember;
   let two: ManagedMember;

@@ -15,6 +15,7 @@ import { signal } from '../../../src/process/signals.ts';
 import { startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { allowed, type ManagedMember, managedMember, role } from './managed-members.ts';
 import { never } from './servers.ts';
@@ -23,7 +24,9 @@ const limits = { connectTimeoutMs: 10_000, statementTimeoutMs: 10_000 };
 const question = { testsStorage: true, isSilent: true };
 const serving = { processes: 'server', accepts: true, identity: { role: 'primary', timeline: 1 } };
 
-describe.each(await completePostgres())('a server observed without a login, PostgreSQL $version', (postgres) => {
+const tested = oneInCi('last', await completePostgres());
+
+describe.each(tested)('a server observed without a login, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let member: ManagedMember;
   const newMonitor = (): ServerMonitor => createMonitor(member.dataDir, member.settings);

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { isCiSelection } from '../../support/extent.ts';
-import { rarePremises, sweepSizes } from '../invariants.ts';
+import { rarePremises, sweepSizes, sweepSizesInCi } from '../invariants.ts';
 import { runSeeds, summary } from '../many-seeds.ts';
 import { seedsOf } from '../seed-range.ts';
 import { expectedInSweep } from './lead-histories.ts';
@@ -29,13 +29,13 @@ if (wantedSeed !== undefined) {
   });
 } else {
   test('leadership: no history breaks a rule', { timeout: 0 }, async () => {
-    const seeds = seedsOf(wantedSeeds ?? String(everythingIn / (isCiSelection ? 2 : 1)));
+    const seeds = seedsOf(wantedSeeds ?? String(isCiSelection ? sweepSizesInCi.lead : everythingIn));
     const done = await runSeeds(seeds, entry);
     console.info(`leadership: ${summary(done)}`);
     console.info([...done.counts].map(([what, times]) => `${String(times).padStart(8)} ${what}`).join('\n'));
     if (done.violation !== null) expect.fail(done.violation);
     // Whoever wishes for a few seeds, or for a scene, does not get everything.
-    if (done.seeds < everythingIn / 2 || wantedScene() !== null) return;
+    if (done.seeds < sweepSizesInCi.lead || wantedScene() !== null) return;
     expect(rarePremises('lead', done.counts, done.seeds)).toEqual([]);
     if (done.seeds < everythingIn) return;
     expect(absentKinds(done.counts, leastOfEachKind)).toEqual([]);

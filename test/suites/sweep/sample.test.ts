@@ -1,11 +1,9 @@
 import { test } from 'vitest';
-import { isCiSelection } from '../../support/extent.ts';
 import { sample } from '../../support/sweep/spread.ts';
 import { expectRightVerdicts, sweep } from '../../support/sweep/sweep.ts';
 
 /** They all run at once, so the sample takes as long as its slowest state. */
-const inCi = { control: 1, disk: 1, file: 1 };
-const counts = isCiSelection ? inCi : { ...inCi, plugin: 1, hba: 1, role: 1, file: 2, setting: 1 };
+const counts = { control: 1, disk: 1, plugin: 1, hba: 1, role: 1, file: 2, setting: 1 };
 
 test('the verdict predicts the failover in a sample of states', async () => {
   expectRightVerdicts(await sweep((all) => sample(all, counts)));
