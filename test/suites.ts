@@ -217,7 +217,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   page: {
     about: 'the web page in Chromium',
     folder: 'suites/page',
-    ci: all,
+    ci: allExcept('observed'),
     ciSeconds: 200,
     timeoutMinutes: 2,
     needs: ['chromium'],
