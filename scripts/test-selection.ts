@@ -29,7 +29,10 @@ export function selectionOf(args: readonly string[], isCi: boolean): Selection {
     else if (words[at - 1] === '--project' || (rest.length === 0 && Object.hasOwn(suites, word))) named.push(word);
     else if (word !== '--project') rest.push(word);
   }
-  const names = named.length > 0 ? named : suitesIn(extent);
+  const ofPaths = rest.flatMap(suiteOfPath);
+  if (extent === 'suite' && ofPaths.length > 0 && rest.some((word) => word.includes('/long/'))) extent = 'long';
+  const arePaths = ofPaths.length > 0 && ofPaths.length === rest.filter((word) => !word.startsWith('-')).length;
+  const names = named.length > 0 ? named : [...new Set([...(arePaths ? [] : suitesIn(extent)), ...ofPaths])];
   const chosen = names.flatMap((name) => suites[name] ?? []);
   const reporters = extent === 'ci' ? ['./scripts/durations.js'] : chosen.flatMap(({ reporter }) => reporter ?? []);
   return {
@@ -45,6 +48,11 @@ export function selectionOf(args: readonly string[], isCi: boolean): Selection {
 export function partOfCi(kind: 'serverless' | 'servers'): readonly string[] {
   const names = suitesIn('ci').filter((name) => (suites[name]?.serverless ? 'serverless' : 'servers') === kind);
   return selectionOf([...names, '--ci'], true).vitest;
+}
+
+function suiteOfPath(word: string): readonly string[] {
+  const path = word.replace(/^\.\//, '');
+  return Object.entries(suites).flatMap(([name, { folder }]) => (path.startsWith(`test/${folder}/`) ? [name] : []));
 }
 
 function suitesIn(extent: Extent): readonly string[] {

@@ -86,7 +86,7 @@ jobs:
       - *micromamba
       - run: .ci/run unit sim integration cluster --ci
 
-  # The release check, in parts: a hosted job ends after six hours. The job `ci` has run the checks of types, lint and format.
+  # The release check, in parts: a hosted job ends after six hours. The part `versions` takes longer than that.
   long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
@@ -95,7 +95,7 @@ jobs:
       fail-fast: false
       matrix:
         suites:
-          - unit sim model integration
+          - checks unit sim model integration
           - cluster
           - network
           - faults

@@ -46,7 +46,13 @@ async function runItems(open: readonly Item[], version: Version): Promise<void> 
 }
 
 const version = presentVersion('count');
-if (version === null) {
+/** The others choose versions, seeds or programs, and a stored result does not record that. */
+const harmless = ['SLOTKEEPER_CACHE', 'SLOTKEEPER_RUN', 'SLOTKEEPER_LAB_LOGS'];
+const choices = Object.keys(process.env).filter((name) => name.startsWith('SLOTKEEPER_') && !harmless.includes(name));
+if (choices.length > 0) {
+  console.error(`slotkeeper: the release check runs the tests with their defaults; unset ${choices.join(', ')}`);
+  process.exitCode = 64;
+} else if (version === null) {
   console.error('slotkeeper: the release check is for one commit; commit or remove what `git status` lists');
   process.exitCode = 64;
 } else {

@@ -1,7 +1,7 @@
 // A reporter for vitest that stores the result of each file for the release check.
 
 import process from 'node:process';
-import type { Reporter, TestModule } from 'vitest/node';
+import type { Reporter, TestModule, Vitest } from 'vitest/node';
 import { store, type Version } from './results.ts';
 
 export interface Recording {
@@ -13,26 +13,41 @@ export interface Recording {
 
 export default class ResultReporter implements Reporter {
   readonly #recording = JSON.parse(process.env['SLOTKEEPER_RECORDING'] ?? '') as Recording;
-  readonly #ended: TestModule[] = [];
+  readonly #passed = new Set<TestModule>();
+  #errors: () => readonly unknown[] = () => [];
+
+  onInit(vitest: Vitest): void {
+    this.#errors = () => vitest.state.getUnhandledErrors();
+  }
 
   onTestModuleEnd(module: TestModule): void {
-    this.#ended.push(module);
     const states = [...module.children.allTests()].map((test) => test.result().state);
-    // A skipped test lacks a prerequisite, except that some do not apply to every version of PostgreSQL.
-    const allowed = this.#recording.part === 'versions' ? ['passed', 'skipped'] : ['passed'];
-    this.#store(module, module.ok() && states.length > 0 && states.every((state) => allowed.includes(state)));
+    // A skipped test lacks a prerequisite.
+    const isClean = module.ok() && states.length > 0 && states.every((state) => state === 'passed');
+    this.#store(module, isClean && !this.#hasError(module));
+    // An interrupted run has no end.
+    this.#withdrawPasses();
+  }
+
+  onTestRunEnd(): void {
+    this.#withdrawPasses();
+  }
+
+  #withdrawPasses(): void {
+    for (const module of this.#passed) if (this.#hasError(module)) this.#store(module, false);
   }
 
   /** An error outside of any test counts against its file, or against all of them if that is unknown. */
-  onTestRunEnd(_modules: readonly TestModule[], errors: readonly Readonly<Record<string, unknown>>[]): void {
-    for (const module of this.#ended)
-      if (errors.some((error) => (error['VITEST_TEST_PATH'] ?? module.moduleId) === module.moduleId))
-        this.#store(module, false);
+  #hasError({ moduleId }: TestModule): boolean {
+    const errors = this.#errors() as readonly ({ readonly VITEST_TEST_PATH?: string } | null)[];
+    return errors.some((error) => (error?.VITEST_TEST_PATH ?? moduleId) === moduleId);
   }
 
   #store(module: TestModule, hasPassed: boolean): void {
     const { file, version, part = module.project.name } = this.#recording;
     const seconds = module.diagnostic().duration / 1_000;
+    if (hasPassed) this.#passed.add(module);
+    else this.#passed.delete(module);
     store(file, version, { part, name: module.relativeModuleId, hasPassed, seconds });
   }
 }

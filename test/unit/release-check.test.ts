@@ -38,18 +38,32 @@ test('a part of the release check runs the named suites, with all prerequisites'
   expect(part.needs).toEqual(expect.arrayContaining(['nftables', 'maven', 'postgresql-15-repmgr']));
 });
 
+test.each([
+  ['test/suites/drill/running.test.ts', 'drill', 'suite'],
+  ['test/suites/network/long/random.test.ts', 'network', 'long'],
+  ['./test/cluster/gate.test.ts', 'cluster', 'suite'],
+])('the path %s is enough to run that file', (path, suite, extent) => {
+  expect(selectionOf([path], false)).toMatchObject({ extent, vitest: [`--project=${suite}`, path] });
+});
+
+test('the release check refuses variables that change what the tests do', async () => {
+  const command = ['--import=tsx', 'scripts/release/main.ts', 'versions'];
+  const running = run(process.execPath, command, { cwd: root, env: { SLOTKEEPER_TEST_PG_MAJORS: '15' } });
+  await expect(running).rejects.toThrow(/unset .*SLOTKEEPER_TEST_PG_MAJORS/);
+});
+
 test('CI does not install what only the release check needs', () => {
   const { needs } = selectionOf([], true);
   expect(needs).toContain('nftables');
   expect(needs).not.toContain('postgresql-15-repmgr');
 });
 
-test('the scheduled workflow runs every suite, once', () => {
+test('the scheduled workflow runs the checks and every suite, once', () => {
   const workflow = parse(readFileSync(join(root, '.github/workflows/tests.yml'), 'utf8')) as {
     jobs: { long: { strategy: { matrix: { suites: string[] } } } };
   };
   const scheduled = workflow.jobs.long.strategy.matrix.suites.flatMap((part) => part.split(' '));
-  expect(scheduled.sort()).toEqual(Object.keys(suites).sort());
+  expect(scheduled.sort()).toEqual(['checks', ...Object.keys(suites)].sort());
 });
 
 describe('the stored results', () => {
