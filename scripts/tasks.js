@@ -308,6 +308,8 @@ async function runSelection({ extent, suites, needs, vitest, budgets }, isWholeR
 async function runCi({ suites, needs, budgets }) {
   const { partOfCi } = await importTypeScript('./test-selection.ts');
   const { newCode } = await importTypeScript('./new-code.ts');
+  const changed = newCode();
+  if (changed === null) throw new ChildFailed('git diff', 1, false);
   const node = await shippedNode();
   const prepare = async () => {
     await prepareFor(suites);
@@ -317,7 +319,7 @@ async function runCi({ suites, needs, budgets }) {
     return [types, managed, await runDemo(await builtForShippedNode())];
   };
   const early = await Promise.all([
-    check(['lint', 'format'], newCode(), node),
+    check(['lint', 'format'], changed, node),
     runTypeScript('scripts/prerequisites.ts', needs).then(() =>
       Promise.all([prepare(), runTests(partOfCi('serverless'), budgets, node)]),
     ),
@@ -401,6 +403,7 @@ async function run(command, args, { explain = false } = {}) {
 /** Resolves to the exit code. Signals go to the child, and it is waited for: it has servers to stop. */
 function runToEnd(command, args, { env = {}, passCtrlC: always = false } = {}) {
   return new Promise((resolve, reject) => {
+    if (interruptedBy !== undefined) throw new ChildFailed(command, 128 + constants.signals[interruptedBy], false);
     const child = spawn(command, args, { cwd: root, stdio: 'inherit', env: { ...process.env, ...env } });
     const pass = (signal) => {
       interruptedBy = signal;
