@@ -26,7 +26,6 @@ export interface Suite {
 
 const all = ['**/*'];
 
-/** What CI leaves out are further faults of features that it tests in another file. */
 const allExcept = (...names: readonly string[]): readonly string[] => [`**/!(${names.join('|')})`];
 
 export const suites: Readonly<Record<string, Suite>> = {
@@ -91,7 +90,6 @@ export const suites: Readonly<Record<string, Suite>> = {
       'restart',
       'rewound-standby',
       'services',
-      'site-change',
       'switchback',
     ),
     ciSeconds: 2_550,

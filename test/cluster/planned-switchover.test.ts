@@ -95,11 +95,22 @@ describe('a planned switchover with ha: observe', { timeout: 3 * timeoutMs }, ()
 describe('a planned switchover with ha: manage', { timeout: 3 * timeoutMs }, () => {
   const cluster = useCluster({ members: oneStandby, major: 18, ha: 'manage', dynamicConfig: { slots: { orders } } });
 
-  test('repeats no row', async () => {
+  test('repeats no row, and waits for its scheduled time', async () => {
     await cluster().startAgents('alpha');
     await untilLeads(cluster(), 'alpha');
     await cluster().startAgents('beta');
-    const switchOver = () => slotkeeper(cluster().member('alpha'), 'switchover', '--candidate', 'beta', '--force');
+    const switchOver = async (): Promise<void> => {
+      const at = new Date(Date.now() + 8_000);
+      await slotkeeper(
+        cluster().member('alpha'),
+        'switchover',
+        '--candidate=beta',
+        `--scheduled=${at.toISOString()}`,
+        '--force',
+      );
+      await untilLeads(cluster(), 'beta');
+      expect(Date.now()).toBeGreaterThanOrEqual(at.getTime());
+    };
     expect(await repeatedIn(cluster(), switchOver)).toEqual([]);
   });
 });

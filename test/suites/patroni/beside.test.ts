@@ -76,6 +76,12 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
     expect(await starts()).toEqual(startsBefore);
   });
 
+  test('slotkeeper ready finds the copy on a standby, and permits its promotion', async () => {
+    const [standby] = membersExcept(cluster(), await untilWhole(cluster()));
+    const ask = () => slotkeeper(memberOf(standby!), 'ready', '--ha', 'observe');
+    await expect.poll(ask, { timeout: 60_000, interval: 1_000 }).toContain('every slot is ready here');
+  });
+
   test('all that the agents write is below <scope>/slotkeeper/', async () => {
     const { client, keys } = cluster();
     const found = await client.readPrefix(keys.prefix, { index: 0, waitMs: 0, signal: AbortSignal.timeout(5_000) });
