@@ -13,11 +13,10 @@ export const played = [
   'docs/monitoring.md',
   'docs/consumers.md',
   'docs/guarantees.md',
-
-  'docs/operate.md',
 ] as const;
 
 export const notPlayed: Readonly<Record<string, string>> = {
+  'docs/operate.md': 'each command is for a problem that these hosts do not have: test/suites/hints',
   'docs/observe-a-cluster.md': 'it begins without agents: test/suites/firstday/observe.test.ts',
   'docs/failover.md': 'the primary stays up: test/cluster/manual-failover.test.ts',
   'docs/observe-to-manage.md': 'the other pages need ha: observe: test/suites/firstday/to-manage.test.ts',
