@@ -5,7 +5,13 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { isSuspended, resumeAbandoned, startGuard } from '../../../src/postgres/promotion/suspension.ts';
-import { childrenOf, commandLineOf, type ProcessIdentity, spawnedWith } from '../../../src/process/process-table.ts';
+import {
+  childrenOf,
+  commandLineOf,
+  type ProcessIdentity,
+  processesOf,
+  spawnedWith,
+} from '../../../src/process/process-table.ts';
 import { signal, signalGroup, untilGone } from '../../../src/process/signals.ts';
 import { eventually } from '../../support/eventually.ts';
 import { systemClock } from '../../support/system-clock.ts';
@@ -58,7 +64,9 @@ test('the guard resumes them by itself', async () => {
 test('an agent resumes them after the guard was killed', async () => {
   const { root, guardProcess, postmaster, all } = await suspended();
   signalGroup(guardProcess, 'SIGKILL');
-  await untilGone([guardProcess], systemClock, 20_000);
+  // A subshell of the guard looks like a guard, and may die a moment later.
+  const shells = () => processesOf(new Set(['sh']), (line) => line.includes(root));
+  await eventually(() => shells().length === 0, { what: 'the guard and its subshell to end' });
   await resumeAbandoned(root, postmaster);
   expect(all.filter(isSuspended)).toEqual([]);
 });
