@@ -22,7 +22,7 @@ describe('slotkeeper connect', { timeout: 4 * timeoutMs }, () => {
   });
   let address = '';
   const findPrimary = (): Promise<string | null> => Promise.resolve(`postgres://postgres@${address}/postgres`);
-  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 50 });
+  const writer = new Writer({ findPrimary, table: 'orders', rowsPerSecond: 100 });
   const consumer = new Consumer({ slot: 'orders', publication: 'orders', findPrimary });
   afterAll(async () => {
     await Promise.all([writer.stop(), consumer.stop()]);

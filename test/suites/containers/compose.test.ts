@@ -13,6 +13,7 @@ import { dockerMs, openEngine } from '../../support/docker/engine.ts';
 import { baseImage, projectRoot } from '../../support/docker/images.ts';
 import { Observer, until } from '../../support/docker/observer.ts';
 import { isCiSelection } from '../../support/extent.ts';
+import { testWhere } from '../../support/where.ts';
 
 const folder = join(projectRoot, 'compose');
 const sandbox = await Sandbox.open();
@@ -172,22 +173,20 @@ test('the slots survive when the leader is killed', async () => {
   await observer.untilHealthy();
 });
 
-if (!isCiSelection) {
-  test('the slots survive a switchover', async () => {
-    const leader = await observer.untilHealthy();
-    // It is refused while the standby lags.
-    await until('the switchover', async () => (await isReplaced(leader)) || follow('Switch over'));
-    await untilReplaced(leader);
-    await expectNothingLost();
-  });
+testWhere(!isCiSelection)('the slots survive a switchover', async () => {
+  const leader = await observer.untilHealthy();
+  // It is refused while the standby lags.
+  await until('the switchover', async () => (await isReplaced(leader)) || follow('Switch over'));
+  await untilReplaced(leader);
+  await expectNothingLost();
+});
 
-  test('the slots survive when the leader is stopped', async () => {
-    const leader = await observer.untilHealthy();
-    await started.getContainer(`${leader}-1`).stop({ remove: false, timeout: 120_000 });
-    await untilReplaced(leader);
-    await expectNothingLost();
-  });
-}
+testWhere(!isCiSelection)('the slots survive when the leader is stopped', async () => {
+  const leader = await observer.untilHealthy();
+  await started.getContainer(`${leader}-1`).stop({ remove: false, timeout: 120_000 });
+  await untilReplaced(leader);
+  await expectNothingLost();
+});
 
 test('the data, the configuration and the slots survive down and up', async () => {
   // The consumer's output is removed with its container.

@@ -22,7 +22,7 @@ const passive = {
   reconnectMs: 500,
   query: `select current_setting('transaction_read_only') = 'off' as writable, pg_postmaster_start_time()::text as started`,
 };
-/** At 5 ms, the writes on three servers take a quarter of a core. */
+/** CI is limited by CPU time, and this polls every server. */
 const writesEveryMs = isCiSelection ? 20 : 5;
 const writing = {
   everyMs: writesEveryMs,
