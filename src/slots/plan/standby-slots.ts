@@ -105,11 +105,13 @@ export function planStandbySlots(view: View): readonly Intent[] {
   );
   const fromTemplate = by('template');
   const toFileCopy = [...by('file_copy'), ...fromTemplate.filter((slot) => isFileCopyDue(view, look, slot))];
-  // If the template passed a copy that may yet be replaced, only a restart could replace it.
-  const doubtful = unready.filter(
-    (slot) => isOlder(view, look, slot) && isReplaceable(view, look, slot) && methodOf(slot) === 'template',
-  );
-  const templates = planTemplates(view, look, [...fromTemplate, ...doubtful]);
+  // These may yet need a copy. If the template passed one whose consumer is idle, only a restart could provide it.
+  const later = [
+    ...left,
+    ...present.filter((slot) => inTheWay(look, slot).length > 0),
+    ...unready.filter((slot) => isOlder(view, look, slot) && isReplaceable(view, look, slot)),
+  ].filter((slot) => methodOf(slot) === 'template' && slot.report.invalidation === null);
+  const templates = planTemplates(view, look, [...fromTemplate, ...later]);
   const copyNow =
     fromTemplate.length > 1 && isTemplateCatchingUp(view, look, templates)
       ? []

@@ -43,7 +43,7 @@ function aTemplate(over: Partial<LogicalSlot> = {}): LogicalSlot {
 }
 
 interface Situation {
-  readonly slots?: readonly LogicalSlot[];
+  readonly slots?: ServerLook['slots'];
   readonly look?: Partial<ServerLook>;
   readonly settings?: Partial<ServerLook['settings']>;
   readonly config?: DynamicConfig;
@@ -170,6 +170,15 @@ describe('a template slot', () => {
     });
     const waiting = after(view, [{ kind: 'keys', keys }]);
     expect(actionsOf(waiting, 'advance_logical_slot').map(({ target }) => target)).toEqual([0x2e00n]);
+  });
+
+  test.each([
+    ['a physical slot', aPhysicalSlot({ name: 'orders' }), aLedger('beta')],
+    ["a consumer's own slot", aLogicalSlot({ confirmedFlushLsn: 0x4000n }), aLedger('beta', { clusterSlots: [] })],
+    ['a slot of another plugin that is in use', aLogicalSlot({ plugin: 'other', active: true }), aLedger('beta')],
+  ])('never passes a slot whose name %s has here', (_, slot, ledger) => {
+    const view = standby({ slots: [aTemplate(), slot], status: { templateLsn: 0x4800n }, view: { ledger } });
+    expect(actionsOf(view, 'advance_logical_slot')).toMatchObject([{ slot: shop, target: 0x3000n }]);
   });
 
   test.each([
