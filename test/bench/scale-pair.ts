@@ -10,9 +10,9 @@ import { patroniOf, writeCommonFile } from '../support/patroni/agent.ts';
 import { fetchPatroni } from '../support/patroni/fetch.ts';
 import { startSyncingStandby } from './native.ts';
 
-/** `program` is the agent's `bin.js`. */
+/** `program` is the agent's `bin.js`. `ha` is `manage` by default. */
 export type Keeper =
-  | { readonly kind: 'slotkeeper'; readonly program: string }
+  | { readonly kind: 'slotkeeper'; readonly program: string; readonly ha?: 'observe' | 'manage' }
   | { readonly kind: 'patroni' }
   | { readonly kind: 'native' };
 
@@ -46,7 +46,56 @@ export interface Pair {
 export type PlacedSlot = readonly [name: string, database: string];
 
 export function startPair(sandbox: Sandbox, options: PairOptions): Promise<Pair> {
-  return options.keeper.kind === 'native' ? startNative(sandbox, options) : startManaged(sandbox, options);
+  const { keeper } = options;
+  if (keeper.kind === 'native') return startNative(sandbox, options);
+  return keeper.kind === 'slotkeeper' && keeper.ha === 'observe'
+    ? startObserved(sandbox, options, keeper.program)
+    : startManaged(sandbox, options);
+}
+
+/** Until the first declaration, Patroni would drop the slots and slotkeeper would copy them. */
+const beforeDeclarations = { ignore_slots: [{ plugin: 'pgoutput' }] };
+
+async function startObserved(sandbox: Sandbox, options: PairOptions, program: string): Promise<Pair> {
+  const cluster = await startCluster(sandbox, {
+    ...{ scope: 'scale', major: options.major, settings: { max_replication_slots: options.maxReplicationSlots } },
+    members: [
+      { name: 'node1', upstream: null },
+      { name: 'node2', upstream: 'node1' },
+    ],
+  });
+  const [primary, standby] = [cluster.member('node1'), cluster.member('node2')];
+  await options.prepare(primary.server);
+  if (options.synchronous) await primary.server.alterSystem({ synchronous_standby_names: standby.name });
+  const config = { ...options.dcs, slots: { node1: { type: 'physical' }, node2: { type: 'physical' } } };
+  await cluster.configure({ ...config, ...beforeDeclarations });
+  for (const { agent } of [primary, standby]) await agent.start(program);
+  await untilAnswers(primary, 'primary');
+  await untilAnswers(standby, 'replica');
+  const [leaderPid, standbyPid] = [primary.agent.process().pid, standby.agent.process().pid];
+  return declaringPair({ cluster, members: [primary, standby], leaderPid, standbyPid }, config, config.slots);
+}
+
+async function untilAnswers({ name, agent }: SandboxMember, route: 'primary' | 'replica'): Promise<void> {
+  await eventually(async () => (await fetch(`${agent.restUrl}/${route}`)).ok, {
+    what: `${name} to run`,
+    timeoutMs: 240_000,
+  });
+}
+
+function declaringPair(managed: NonNullable<Pair['managed']>, config: object, physical: object = {}): Pair {
+  const slots: Record<string, unknown> = { ...physical };
+  const declare = (added: readonly PlacedSlot[]): Promise<void> => {
+    for (const [name, database] of added) slots[name] = { type: 'logical', database, plugin: 'pgoutput' };
+    return managed.cluster.configure({ ...config, slots });
+  };
+  return {
+    primary: managed.members[0].server,
+    standby: managed.members[1].server,
+    managed,
+    protect: declare,
+    addSlot: (name, database) => declare([[name, database]]),
+  };
 }
 
 async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pair> {
@@ -58,8 +107,7 @@ async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pai
   };
   const cluster = await startCluster(sandbox, {
     ...{ scope: 'scale', ha: 'manage', major },
-    // Until the first declaration, Patroni would drop the slots and slotkeeper would copy them.
-    dynamicConfig: { ...config, ignore_slots: [{ plugin: 'pgoutput' }] },
+    dynamicConfig: { ...config, ...beforeDeclarations },
     agentUser: keeper.kind === 'patroni' ? 'server' : 'self',
     members: ['node1', 'node2'].map((name) => ({ name, upstream: null })),
   });
@@ -68,25 +116,13 @@ async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pai
     await writeCommonFile(member);
     const patroni = keeper.kind === 'patroni' ? patroniOf(sandbox, await fetchPatroni(), member) : null;
     await (keeper.kind === 'slotkeeper' ? member.agent.start(keeper.program) : patroni?.start());
-    const url = `${member.agent.restUrl}/${member === primary ? 'primary' : 'replica'}`;
-    await eventually(async () => (await fetch(url)).ok, { what: `${member.name} to run`, timeoutMs: 240_000 });
+    await untilAnswers(member, member === primary ? 'primary' : 'replica');
     return patroni?.pid() ?? member.agent.process().pid;
   };
   const leaderPid = await start(primary);
   await options.prepare(primary.server);
   const standbyPid = await start(standby);
-  const slots: Record<string, unknown> = {};
-  const declare = (added: readonly PlacedSlot[]): Promise<void> => {
-    for (const [name, database] of added) slots[name] = { type: 'logical', database, plugin: 'pgoutput' };
-    return cluster.configure({ ...config, slots });
-  };
-  return {
-    primary: primary.server,
-    standby: standby.server,
-    managed: { cluster, members: [primary, standby], leaderPid, standbyPid },
-    protect: declare,
-    addSlot: (name, database) => declare([[name, database]]),
-  };
+  return declaringPair({ cluster, members: [primary, standby], leaderPid, standbyPid }, config);
 }
 
 async function startNative(sandbox: Sandbox, options: PairOptions): Promise<Pair> {

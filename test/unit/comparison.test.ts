@@ -43,20 +43,20 @@ describe('the table', () => {
   const lines = comparisonTable(results).replaceAll(/ +/g, ' ').split('\n');
 
   test('has the median and the range, and tells failed, not run and not applicable apart', () => {
-    expect(lines).toContain('| switchover | 0.31 (0.20 to 1.2, n=3) | – | 10.0; 1 failed | not run | – |');
-    expect(lines).toContain('| 1,000 slots | 1,250 | – | failed | not run | – |');
+    expect(lines).toContain('| switchover | – | 0.31 (0.20 to 1.2, n=3) | – | 10.0; 1 failed | not run | – |');
+    expect(lines).toContain('| 1,000 slots | not run | 1,250 | – | failed | not run | – |');
     expect(lines).toContain('- Failed: Patroni, `switchover`: no healthy cluster within 240 s.');
   });
 
   test('never shows a timeout as a measured time', () => {
     expect(lines).toContain(
-      '| 1,000 slots | 2.0 (1.0 to over 60, n=3) | – | failed | not run | over 40 (20.0 to over 60, n=2) |',
+      '| 1,000 slots | not run | 2.0 (1.0 to over 60, n=3) | – | failed | not run | over 40 (20.0 to over 60, n=2) |',
     );
-    expect(lines).toContain('| 1,000 slots | not run | – | over 60 | not run | not run |');
+    expect(lines).toContain('| 1,000 slots | not run | not run | – | over 60 | not run | not run |');
   });
 
   test('adds up harm, so that a median cannot hide it', () => {
-    expect(lines).toContain('| switchover | 0 in 3 runs | – | 3 in 1 run; 1 failed | not run | – |');
+    expect(lines).toContain('| switchover | – | 0 in 3 runs | – | 3 in 1 run; 1 failed | not run | – |');
   });
 
   const linesOf = (some: readonly Result[]): string[] => comparisonTable(some).replaceAll(/ +/g, ' ').split('\n');
@@ -76,10 +76,12 @@ describe('the table', () => {
     });
     const figures = agentFigures(usage(2), usage(1));
     const all = linesOf(['slots:1', 'idle'].map((row) => ran('slotkeeper', row, figures, { lateMinutes: 7 })));
-    expect(below(all, 'both agents after the start')).toBe('| 1 slot | 6.0 | – | not run | not run | – |');
-    expect(below(all, 'both agents after 7 minutes')).toBe('| 1 slot | 3.0 | – | – | not run | – |');
-    expect(below(all, 'larger agent after 7 minutes')).toBe('| 1 slot | 61.0 | – | – | not run | – |');
-    expect(below(all, 'Idle cluster after 7 minutes')).toContain("leader's agent, s per minute | 1.0 | – | not run |");
+    expect(below(all, 'both agents after the start')).toBe('| 1 slot | not run | 6.0 | – | not run | not run | – |');
+    expect(below(all, 'both agents after 7 minutes')).toBe('| 1 slot | – | 3.0 | – | – | not run | – |');
+    expect(below(all, 'larger agent after 7 minutes')).toBe('| 1 slot | – | 61.0 | – | – | not run | – |');
+    expect(below(all, 'Idle cluster after 7 minutes')).toContain(
+      "leader's agent, s per minute | not run | 1.0 | – | not run |",
+    );
     expect(lines.join()).not.toMatch(/after [\d ]*minute/);
   });
 
@@ -88,9 +90,9 @@ describe('the table', () => {
       ran('slotkeeper', 'dead-host-and-consul-leader', { withoutWrites: [16], election: [15] }),
       ran('slotkeeper', 'consul-leader', { withoutWrites: [0.25], failovers: [0] }),
     ]);
-    expect(below(all, 'Time without writes')).toContain('| dead host that also led Consul | 16.0 |');
-    expect(below(all, "Consul's election")).toContain('| dead host that also led Consul | 15.0 |');
-    expect(all.join()).toContain("| Consul's leader lost | 0.25 |");
+    expect(below(all, 'Time without writes')).toContain('| dead host that also led Consul | – | 16.0 |');
+    expect(below(all, "Consul's election")).toContain('| dead host that also led Consul | – | 15.0 |');
+    expect(all.join()).toContain("| Consul's leader lost | – | 0.25 |");
     expect(lines.join()).not.toMatch(/led Consul|\| Consul's leader/);
   });
 
@@ -152,7 +154,7 @@ test.each([
   [['a', '--major', '16'], '--major must be an integer of at least 17'],
   [['a', '--slots', '1', '1001'], '--slots must list integers from 1 to 1000'],
   [['a', '--slots', 'many'], '--slots must list integers from 1 to 1000'],
-  [['a', '--contenders', 'stolon'], /Given: "stolon", Choices: "slotkeeper"/],
+  [['a', '--contenders', 'stolon'], /Given: "stolon", Choices: "observe"/],
   [['a', '--rows', 'fire'], /Given: "fire", Choices: "kill-server"/],
   [['a', '--rows'], 'Not enough arguments following: rows'],
   [['a', '--quick'], 'Unknown argument: quick'],

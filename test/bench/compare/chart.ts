@@ -15,8 +15,9 @@ const markHeight = 13;
 const lineGap = 8;
 const headHeight = 84;
 
-/** A product keeps its color and shape, and is hollow at its fastest settings. */
+/** A product keeps its color, and is hollow at its fastest settings. */
 const markers: Readonly<Record<ContenderName, { readonly shape: string; readonly style: string }>> = {
+  observe: { shape: 'M0,-5l5,5l-5,5l-5,-5z', style: 'slotkeeper' },
   slotkeeper: { shape: 'M-4,0a4,4 0 1 0 8,0a4,4 0 1 0 -8,0', style: 'slotkeeper' },
   'slotkeeper-fast': { shape: 'M-4,0a4,4 0 1 0 8,0a4,4 0 1 0 -8,0', style: 'slotkeeper hollow' },
   patroni: { shape: 'M-3.5,-3.5h7v7h-7z', style: 'patroni' },
@@ -182,7 +183,7 @@ export function comparisonChart(results: readonly Result[]): string {
   const charted = sectionsOf(results).filter(({ isCharted }) => isCharted);
   const { height, content } = layOut(charted.map((section) => drawPanel(results, section)));
   const legend = contenderNames.map((name, index) => {
-    const x = margin + 5 + index * 160;
+    const x = margin + 5 + index * 150;
     return html`<g class="${markers[name].style}">
       ${marker(name, x, 24)}
       <text x="${x + 11}" y="24">${contenders[name].title}</text>

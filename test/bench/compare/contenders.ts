@@ -1,10 +1,17 @@
 import { fastestSettings } from '../../support/network/table-rows.ts';
 import { situationContenderNames } from './situations/contenders.ts';
 
-export const contenderNames = ['slotkeeper', 'slotkeeper-fast', 'patroni', 'patroni-fast', 'native'] as const;
+export const contenderNames = [
+  'observe',
+  'slotkeeper',
+  'slotkeeper-fast',
+  'patroni',
+  'patroni-fast',
+  'native',
+] as const;
 export type ContenderName = (typeof contenderNames)[number];
 
-/** The choices of `--contenders`. The situations have their own, of which two have the same name and settings. */
+/** The choices of `--contenders`. The situations have their own, of which three have the same name and settings. */
 export const allContenderNames = [...new Set([...contenderNames, ...situationContenderNames])] as const;
 export type AnyContenderName = (typeof allContenderNames)[number];
 
@@ -12,13 +19,16 @@ export interface Contender {
   readonly title: string;
   /** Null for PostgreSQL's own slot synchronization. */
   readonly agent: 'slotkeeper' | 'patroni' | null;
+  /** For slotkeeper; `manage` by default. */
+  readonly ha?: 'observe' | 'manage';
   /** The cluster settings that differ from the defaults. */
   readonly dcs: Readonly<Record<string, unknown>>;
 }
 
 export const contenders: Readonly<Record<ContenderName, Contender>> = {
-  slotkeeper: { title: 'slotkeeper', agent: 'slotkeeper', dcs: {} },
-  'slotkeeper-fast': { title: 'slotkeeper, fastest', agent: 'slotkeeper', dcs: fastestSettings.slotkeeper },
+  observe: { title: 'observe', agent: 'slotkeeper', ha: 'observe', dcs: {} },
+  slotkeeper: { title: 'manage', agent: 'slotkeeper', dcs: {} },
+  'slotkeeper-fast': { title: 'manage, fastest', agent: 'slotkeeper', dcs: fastestSettings.slotkeeper },
   patroni: { title: 'Patroni', agent: 'patroni', dcs: {} },
   'patroni-fast': { title: 'Patroni, fastest', agent: 'patroni', dcs: fastestSettings.patroni },
   native: { title: 'native', agent: null, dcs: {} },

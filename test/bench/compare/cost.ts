@@ -10,8 +10,8 @@ import type { AgentFigure, Measured } from './results.ts';
 /** The least time between the setup and the first measurement. */
 export const warmUpSeconds = 10;
 
-export function keeperOf({ agent }: Contender): Keeper {
-  return agent === 'slotkeeper' ? { kind: agent, program: slotkeeperScript() } : { kind: agent ?? 'native' };
+export function keeperOf({ agent, ha = 'manage' }: Contender): Keeper {
+  return agent === 'slotkeeper' ? { kind: agent, program: slotkeeperScript(), ha } : { kind: agent ?? 'native' };
 }
 
 /** What the agents cost after the start, and later if that was measured. */

@@ -57,13 +57,15 @@ export const eventRows: readonly EventRow[] = [
   },
 ];
 
-export const slotContenders: readonly ContenderName[] = [...inEveryRow, 'native'];
+export const eventContenders: readonly ContenderName[] = [...new Set(eventRows.flatMap((row) => row.contenders))];
+
+export const slotContenders: readonly ContenderName[] = ['observe', ...inEveryRow, 'native'];
 
 /** Their cost is measured a second time. Each such run takes over ten minutes, so the others are left out. */
 export const lateSlotContenders: readonly ContenderName[] = ['slotkeeper', 'patroni-fast'];
 
 export const idleRow = 'idle';
-export const idleContenders: readonly ContenderName[] = inEveryRow;
+export const idleContenders: readonly ContenderName[] = ['observe', ...inEveryRow];
 
 /** The choices of `--rows`. */
 export const rowNames: readonly string[] = [

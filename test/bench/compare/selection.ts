@@ -11,7 +11,7 @@ import type { Lab } from '../../support/network/lab.ts';
 import { requireNamespaces } from '../../support/network/machine.ts';
 import type { LabOptions } from '../../support/network/options.ts';
 import { comparisonChart } from './chart.ts';
-import { contenderNames, contenders } from './contenders.ts';
+import { contenders } from './contenders.ts';
 import { chartName, writeDocs } from './docs.ts';
 import { prepareEnvironment } from './environment.ts';
 import { labOptionsOf, measureEvent } from './events.ts';
@@ -19,7 +19,7 @@ import { measureIdle } from './idle.ts';
 import { measureNativeCrash } from './native-crash.ts';
 import type { Comparison } from './options.ts';
 import { defectsIn, result, type Environment, type Measured, type Result } from './results.ts';
-import { eventRows, idleContenders, idleRow, slotContenders, slotRow, type EventRow } from './rows.ts';
+import { eventContenders, eventRows, idleContenders, idleRow, slotContenders, slotRow, type EventRow } from './rows.ts';
 import { situationContenderNames } from './situations/contenders.ts';
 import { measureSituation } from './situations/measure.ts';
 import { situations } from './situations/situations.ts';
@@ -80,9 +80,11 @@ function turnsOf(comparison: Comparison, environment: () => Environment): Turn<R
   };
   /** No contender is always the first, so that a drift of the machine affects all alike. */
   const rotated = <Name extends Cell['contender']>(names: readonly Name[], by: number): Name[] =>
-    names.map((_, index) => names[(index + by) % names.length]!).filter((name) => comparison.contenders.includes(name));
+    names
+      .filter((name) => comparison.contenders.includes(name))
+      .map((_, index, chosen) => chosen[(index + by) % chosen.length]!);
   const events = (round: number): Turn<Result>[] =>
-    rotated(contenderNames, round).map((contender) => {
+    rotated(eventContenders, round).map((contender) => {
       const { agent, dcs } = contenders[contender];
       const chosen = eventRows.filter((event) => rows.includes(event.name) && event.contenders.includes(contender));
       const crash: Where = (sandbox) => measureNativeCrash(sandbox, major, longTimeoutSeconds * 1_000);
