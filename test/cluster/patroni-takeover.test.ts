@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Difference } from '../../src/commands/doctor/takeover/difference.ts';
 import type { Consumer } from '../demo/consumer.ts';
-import type { SandboxMember } from '../sandbox/cluster.ts';
+import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
 import { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
 import { StageBook } from '../support/adoption/stage-book.ts';
@@ -28,13 +28,18 @@ let archive: string;
 let archiveCommand: string;
 let installed: { readonly global: string; readonly local: string };
 
-beforeAll(async () => {
-  files = await Sandbox.open();
+/** Each installation builds the project, so CI uses the build at hand. */
+async function installFromGit(): Promise<typeof installed> {
   const url = await gitUrlOfWorkingCopy(await files.makeFolder('repository'));
   const install = async (place: 'global' | 'local'): Promise<string> =>
     npmInstall(url, await files.makeFolder(place), place);
-  const [global, local] = await Promise.all([install('global'), isCiSelection ? null : install('local')]);
-  installed = { global, local: local ?? global };
+  const [global, local] = await Promise.all([install('global'), install('local')]);
+  return { global, local };
+}
+
+beforeAll(async () => {
+  files = await Sandbox.open();
+  installed = isCiSelection ? { global: slotkeeperScript(), local: slotkeeperScript() } : await installFromGit();
   archive = await files.makeFolder('archive', 'server');
   archiveCommand = `cp %p ${archive}/%f`;
 }, 900_000);
@@ -107,7 +112,7 @@ async function addLatentChanges(member: SandboxMember): Promise<void> {
   await editFile(member, ({ postgresql }) => (postgresql['pg_hba'] as string[]).push('local template1 guest reject'));
 }
 
-test('slotkeeper, installed from a git URL, takes over from Patroni and keeps the slots through a failover', async () => {
+test('slotkeeper takes over from Patroni and keeps the slots through a failover', async () => {
   const members = [...cluster().members.values()];
   const alpha = cluster().member('alpha');
   const beta = cluster().member('beta');

@@ -1,7 +1,7 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** The files of test/suites are the longest, so the last one must start well before the end of the run. */
-const shareForLongFiles = 0.8;
+/** Long files must start well before the end of the run, or cores would be idle. These have started after such a share of all files. */
+const shares: Readonly<Record<string, number>> = { long: 0.7, cluster: 0.85 };
 
 /**
  * By default vitest runs one suite after the other, so that files with several clusters, a browser or a JVM run together and
@@ -18,7 +18,7 @@ export class Interleaving extends BaseSequencer {
     }
     return [...streams]
       .flatMap(([stream, all]) =>
-        all.map((file, index) => ({ file, at: (index / all.length) * (stream === 'long' ? shareForLongFiles : 1) })),
+        all.map((file, index) => ({ file, at: (index / all.length) * (shares[stream] ?? 1) })),
       )
       .sort((one, other) => groupOf(one.file) - groupOf(other.file) || one.at - other.at)
       .map(({ file }) => file);
