@@ -18,8 +18,11 @@ import type { LocalView, View } from '../../turn/view.ts';
 import { excludedBecause } from './exclusion.ts';
 import { methodsOf, templatesSince } from './method.ts';
 
-/** How long the template slot stays after the last slot that needed it. The next new slot can then be copied at once. */
-const keptForMs = 10 * 60_000;
+/**
+ * How long the template slot stays after the last slot that needed it, so that a slot that is recreated can be copied at once. It is
+ * short, because an operator may lower `wal_level` next, and PostgreSQL then refuses to start with any logical slot.
+ */
+const keptForMs = 10_000;
 
 /**
  * The database of this standby's template slot; null = it needs none. One template serves all databases, because PostgreSQL

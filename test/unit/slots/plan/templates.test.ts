@@ -200,14 +200,14 @@ describe('a template slot', () => {
     expect(actionsOf(unread, 'drop_slot')).toEqual([]);
   });
 
-  test('stays for ten minutes after the last slot: the next one can be copied from it at once', () => {
+  test('stays for ten seconds after the last slot, and no longer, because it prevents a start with a lower wal_level', () => {
     const look = aStandbyLook({ versionNum: 160_014, slots: [aTemplate()] });
     const known = after(standby({ slots: [aTemplate()] }), [{ kind: 'look', startedAtMs: nowMs + 50, look }]);
     const gone = after(known, [
       { kind: 'keys', keys: someKeys({ index: 101, status: statusKey({ logical: reports() }) }) },
     ]);
-    expect(kindsOf(later(gone, 590_000))).not.toContain('drop_slot');
-    expect(actionsOf(later(gone, 601_000), 'drop_slot').map(({ slot }) => slot)).toEqual([shop]);
+    expect(kindsOf(later(gone, 9_000))).not.toContain('drop_slot');
+    expect(actionsOf(later(gone, 11_000), 'drop_slot').map(({ slot }) => slot)).toEqual([shop]);
   });
 
   test('is told of in the member key once it can be used, and the primary is asked for what it waits for', () => {
