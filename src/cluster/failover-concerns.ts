@@ -35,7 +35,7 @@ function splitConcerns({ split }: Outlook): readonly Concern[] {
 }
 
 function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[] {
-  const { leader, failsafeLeader } = outlook;
+  const { leader, failsafeLeader, reason } = outlook;
   if (failsafeLeader !== undefined) {
     const found = `${failsafeLeader} runs in failsafe mode, without the leader key`;
     const concern = ofCluster('leader', 'error', found, 'restore its connection to Consul');
@@ -48,6 +48,10 @@ function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[]
       : 'no member holds the leader lock';
     const concern = ofCluster('leader', 'error', found, leaderFix(keys, outlook));
     return [{ ...concern, code: 'no_leader', isCritical: true }];
+  }
+  if (reason?.code === 'already_promoted') {
+    const fix = `make sure that the server of ${inProse(leader)} is stopped`;
+    return [{ ...ofCluster('leader', 'error', sentenceOf(reason), fix), code: reason.code, isCritical: true }];
   }
   if (currentStatus(keys) !== null) return [];
   return [{ ...ofCluster('status', 'error', `${leader} has not published its slots`), code: 'primary_status_unknown' }];
@@ -104,7 +108,7 @@ function successorConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concer
     const fix = `check the PostgreSQL log on ${inProse(successor)} for the cause of the lag`;
     return [{ member: successor, subject: 'lag', state: 'warning', found, fix }];
   }
-  if (reason === null || failsafeLeader !== undefined) return [];
+  if (reason === null || reason.code === 'already_promoted' || failsafeLeader !== undefined) return [];
   // Every installation begins with one member. `doctor` must not fail there.
   const isFirst = reason.code === 'no_other_member' && missingMembersIn(keys).length === 0;
   const found = `no standby can take over${leader === null ? '' : ` from ${leader}`}: ${sentenceOf(reason)}`;

@@ -22,7 +22,7 @@ import { type Rescue, rescueIn } from './rescue.ts';
 import { hidesStream, replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { slotRiskOf } from './slot-risk.ts';
 import { columnOf, lastSlotsOf } from './slot-table.ts';
-import { type Split, splitIn } from './split.ts';
+import { promotedIn, type Split, splitIn } from './split.ts';
 import { isSyncStandby, mayLackCommits } from './sync.ts';
 import { hasTableSync, runningTableSyncs } from './table-syncs.ts';
 import { afterHostLossMsIn } from './witnesses.ts';
@@ -155,6 +155,11 @@ export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
 function electionIn(keys: ClusterKeys): Outlook {
   if (seesNoKeys(keys)) return { ...nobody(null, noKeys), slotsUnknown: noKeys };
   const leader = leaderName(keys);
+  const promoted = promotedIn(keys);
+  if (leader !== null && promoted !== null) {
+    const reason: Reason = { code: 'already_promoted', member: promoted, leader };
+    return { ...nobody(keys, reason), slotsUnknown: reason };
+  }
   const status = currentStatus(keys);
   const standbys = [...keys.members]
     .filter(([name]) => name !== leader)

@@ -21,8 +21,10 @@ export function lagInElection(keys: ClusterKeys, status: Status, position: Lsn):
 export function patroniRefuses(keys: ClusterKeys, name: string, lacks: bigint | null): Reason | null {
   const lead = configIn(keys)?.lead;
   if (!isBesidePatroni(keys)) return null;
+  const inPatroni = patroniNameOf(keys, name);
+  if (keys.patroniCandidates?.has(inPatroni) !== true) return { code: 'not_in_patroni' };
   // Patroni empties the key `sync` when its synchronous mode is off.
-  const unlisted = mayLackCommits(keys, null, patroniNameOf(keys, name));
+  const unlisted = mayLackCommits(keys, null, inPatroni);
   // Only the configuration says whether either would matter.
   if (lead === undefined)
     return unlisted?.code === 'not_synchronous' || (lacks ?? 0n) > 0n ? { code: 'no_config' } : null;

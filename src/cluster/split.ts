@@ -18,6 +18,15 @@ export function splitIn(keys: ClusterKeys): Split | null {
   return primaries.length < 2 ? null : { primaries, fix: whichToStop(keys, primaries) };
 }
 
+/** The only primary, if it has outrun a leader whose key has not expired yet; null otherwise. */
+export function promotedIn(keys: ClusterKeys): string | null {
+  const [leader, primaries] = [leaderName(keys), primariesIn(keys)];
+  if (leader === null || primaries.length < 2 || !primaries.includes(leader)) return null;
+  const [only = leader, ...others] = provenPrimaries(keys, primaries, null);
+  const isForeign = keys.members.get(only)?.value?.extras?.problems.includes('system_identifier') === true;
+  return only === leader || others.length > 0 || isForeign ? null : only;
+}
+
 /**
  * Drops primaries that are probably dead. Consul keeps a dead member's key for up to `ttl`, and another member may have been
  * promoted by then. So a primary on an older timeline counts only once its agent reports the conflict. With `ha: manage` nobody

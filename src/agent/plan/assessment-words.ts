@@ -16,7 +16,8 @@ export function healthWord({ health }: Pick<Assessment, 'health'>): string {
  */
 export function headlineOf({ concerns: [worst], outlook }: Assessment, say = alertText): readonly string[] {
   const sentence = sayOutlook(outlook);
-  if (worst === undefined || outlook.leader === null || outlook.split !== null) return [sentence];
+  const isSaid = outlook.leader === null || outlook.split !== null || worst?.code === 'already_promoted';
+  if (worst === undefined || isSaid) return [sentence];
   return [`${redact(printable(say(worst)))}.`, sentence];
 }
 

@@ -28,6 +28,8 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     return printable(
       `${listed(split.primaries)} are primaries at the same time. Writes to one do not reach the others. Hint: ${textOf(split.fix)}.`,
     );
+  if (reason?.code === 'already_promoted')
+    return printable(`${sentenceOf(reason)} until its session expires. Do not promote another standby.`);
   const { failsafeLeader } = outlook;
   if (failsafeLeader !== undefined)
     return printable(

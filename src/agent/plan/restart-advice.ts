@@ -5,7 +5,7 @@ import { currentStatus, downstreamOf } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { isHarmless, outlookOf } from '../../cluster/outlook.ts';
 import { isRebuilding } from '../../cluster/rebuilding-members.ts';
-import { splitIn } from '../../cluster/split.ts';
+import { promotedIn, splitIn } from '../../cluster/split.ts';
 import { standbysUnder, synchronyIn, syncLeaderIn } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -31,6 +31,7 @@ export function restartAdvice(keys: ClusterKeys, name: string): RestartAdvice {
   const leader = leaderName(keys);
   if (splitIn(keys) !== null) return { may: 'no', why: 'there are several primaries' };
   if (leader === null) return { may: 'no', why: 'there is no leader' };
+  if (promotedIn(keys) !== null) return { may: 'no', why: 'a failover is in progress' };
   if (isRebuilding(keys.members.get(name))) return { may: 'no', why: 'its data is being copied' };
   if (leader === name) {
     const { successor, reason } = outlookOf(keys);

@@ -142,7 +142,7 @@ function failoverHeading({ leader }: Outlook): string {
 
 /** The member's part in a failover. */
 function partOf(name: string, { leader, promotes, successor, orElse, reason, standbys }: Outlook): Cell {
-  if (name === leader) return '';
+  if (name === leader || reason?.code === 'already_promoted') return '';
   if (name === successor)
     return { text: promotes === 'slotkeeper' ? 'takes over' : 'best to promote', colour: 'green' };
   if (orElse.includes(name)) return 'takes over if it has more WAL';

@@ -9,6 +9,8 @@ export const leaderReasons = {
   no_leader: () => 'there is no leader',
   name_taken_by_agent: ({ member }: Member) => `another agent runs under the name ${member}`,
   leader_key_held: ({ member }: { readonly member: string | null }) => `${member ?? 'another member'} holds it`,
+  already_promoted: ({ member, leader }: Member & Leader) =>
+    `${member} has been promoted, but ${leader} still holds the leader key`,
   several_primaries: ({ members }: Members) => `several servers claim to be the primary: ${members.join(', ')}`,
   other_primaries: ({ members }: Members) => `${members.join(', ')} also claims to be the primary`,
 
@@ -95,6 +97,7 @@ export const leaderReasons = {
   server_down: () => 'its server is not running',
   not_known_standby: () => 'its server is not known to be a standby',
   tagged_nofailover: () => 'it is tagged nofailover',
+  not_in_patroni: () => 'its Patroni is not running, or tags it nofailover',
   promotion_failed: ({ message }: Message) => `its promotion failed: ${message}`,
   behind_offer: ({ timeline, offered }: { readonly timeline: number; readonly offered: number }) =>
     `its server is on timeline ${timeline}, but was on ${offered} when it entered the election`,

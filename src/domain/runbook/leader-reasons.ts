@@ -26,6 +26,11 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
     toDo: 'Give each member a unique `name`.',
   },
   leader_key_held: { means: 'Another member is the leader.' },
+  already_promoted: {
+    means:
+      'A member is the primary on a newer timeline. It becomes the leader when the Consul session of the former primary expires.',
+    toDo: 'Make sure that the former primary is stopped, and promote no other standby.',
+  },
   several_primaries: {
     means: 'Two servers report that they are the primary.',
     toDo: 'See `slotkeeper explain two_primaries`.',
@@ -177,6 +182,10 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
     means: 'PostgreSQL is not running on this member.',
     byItself: 'The agent starts it, unless the cluster is paused.',
     toDo: 'If it stays down, check the PostgreSQL log on that host.',
+  },
+  not_in_patroni: {
+    means: "Patroni's keys have no member with this name or address that it may promote.",
+    toDo: 'Start Patroni on that host. If Patroni is running without the tag `nofailover`, give the agent the same `name`.',
   },
   not_known_standby: { means: "The agent has not determined its server's role yet." },
   tagged_nofailover: {

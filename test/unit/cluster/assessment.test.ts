@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
 import { plan } from '../../../src/agent/plan/plan.ts';
+import { restartAdvice } from '../../../src/agent/plan/restart-advice.ts';
 import { wantedCheck } from '../../../src/agent/plan/service-check.ts';
 import { assess, type ClusterHealth, healthCodes } from '../../../src/cluster/assessment.ts';
 import { subjectEntries } from '../../../src/cluster/concern.ts';
@@ -63,11 +64,18 @@ const alphaWithUnusedSlot = aMember('alpha', {
   extras: { ...aMember('alpha').extras!, physical: new Map([['beta', unusedSlot]]) },
 });
 const hung = someKeys({ members: membersOf({ alpha: alphaWithUnusedSlot, beta: aMember('beta') }) });
+const promoted = withGamma({ role: 'primary', timeline: 9, replicationState: null, apiUrl: null });
 const withProblem = withGamma({ apiUrl: null, extras: { ...aMember('gamma').extras!, problems: ['fsync'] } });
 
 test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   ['nothing is wrong', someKeys(), 'ok', null],
   ['a member is missing', lacksGamma, 'warning', 'gamma: its agent is not in Consul; last seen 2026-01-02 03:04 UTC'],
+  [
+    'the key of a dead primary outlasts a promotion',
+    promoted,
+    'critical',
+    'gamma has been promoted, but alpha still holds the leader key',
+  ],
   ['a declared slot is absent', uncreated, 'warning', 'declared but not created on the primary: audit'],
   [
     'a spare standby is down',
@@ -349,10 +357,8 @@ describe('ha: observe with the primary dead', () => {
   });
 
   test('beside Patroni, advises only patronictl, and no start of an agent that runs', () => {
-    const none = { index: 1, entries: [] };
-    const { keys } = decodeKeys(scopeKeys('service', 'demo', 'beside_patroni'), none, decodeDynamicConfig);
     const members = { alpha: aMember('alpha', { state: 'stopping' }), beta: published('beta') };
-    const { outlook, concerns } = assess({ ...keysOf(members), patroniCandidates: keys.patroniCandidates! });
+    const { outlook, concerns } = assess({ ...keysOf(members), patroniCandidates: new Map([['beta', null]]) });
     const hint =
       'Patroni promotes once the primary has stopped; if it does not, run `patronictl failover --candidate beta`' +
       '. Risk: any commit that the new primary lacks is lost';
@@ -410,4 +416,10 @@ describe('ha: observe with the primary dead', () => {
     expect(isOnlyObserved(keysOf({ beta: published('beta') }))).toBe(true);
     expect(isOnlyObserved(keysOf({ beta: published('beta'), gamma: aMember('gamma') }))).toBe(false);
   });
+});
+
+test('after a promotion, no report recommends another one or a restart while the former leader has the key', () => {
+  expect(assess(promoted).outlook.successor).toBeNull();
+  expect(sayOutlook(assess(promoted).outlook)).toContain('Do not promote another standby');
+  for (const name of promoted.members.keys()) expect(restartAdvice(promoted, name).may).toBe('no');
 });

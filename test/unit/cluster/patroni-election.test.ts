@@ -22,7 +22,7 @@ function beside(settings: object, ahead: bigint, standby: Partial<Member> = {}):
   return {
     ...keys,
     status: { ...keys.status!, value: { ...keys.status!.value!, optime } },
-    patroniCandidates: new Map(),
+    patroniCandidates: new Map([['beta', null]]),
   };
 }
 
@@ -33,6 +33,12 @@ describe('the outlook beside Patroni', () => {
     expect(outlookOf(beside({}, 2n * megabyte, cutOff)).standbys).toMatchObject([{ unfit: { code: 'lags' } }]);
     expect(assess(beside({}, 20n * megabyte)).health).toBe('critical');
     expect(outlookOf(beside({ maximum_lag_on_failover: 3_000_000 }, 2n * megabyte, cutOff)).successor).toBe('beta');
+  });
+
+  test('has no successor whose Patroni is not running', () => {
+    const { health, outlook } = assess({ ...beside({}, 0n), patroniCandidates: new Map([['alpha', null]]) });
+    expect(health).toBe('critical');
+    expect(sayOutlook(outlook)).toContain('beta cannot lead: its Patroni is not running');
   });
 
   test('has no lagging successor while the limit is unknown', () => {
