@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { childrenOf, usageOf } from '../../src/process/process-table.ts';
@@ -90,6 +90,32 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     );
     await expect(slotkeeper(member('beta'), 'switchover')).rejects.toThrow(/not available with ha: observe/);
     expect(await slotkeeper(member('alpha'), 'promote')).toContain('already a primary');
+    expect(await member('beta').server.isInRecovery()).toBe(true);
+  });
+
+  test('refuses a second primary although it has no password for the first', async () => {
+    const { server } = member('alpha');
+    const file = join(server.dataDir, 'pg_hba.conf');
+    const rules = await readFile(file, 'utf8');
+    await server.withClient(async (client) => {
+      const load = async (text: string): Promise<void> => {
+        await writeFile(file, text);
+        await client.query('select pg_reload_conf()');
+      };
+      const isAdmitted = () =>
+        server.query('select').then(
+          () => true,
+          () => false,
+        );
+      await load(`host postgres postgres 127.0.0.1/32 scram-sha-256\n${rules}`);
+      try {
+        await expect.poll(isAdmitted, { timeout: timeoutMs }).toBe(false);
+        await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(/is still running/);
+      } finally {
+        await load(rules);
+      }
+      await expect.poll(isAdmitted, { timeout: timeoutMs }).toBe(true);
+    });
     expect(await member('beta').server.isInRecovery()).toBe(true);
   });
 

@@ -2,10 +2,10 @@ import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { addressOf, primariesIn } from '../../cluster/members.ts';
 import { ConsulError } from '../../consul/port.ts';
-import type { ClusterKeys } from '../../domain/cluster.ts';
+import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isInRecovery } from '../../manage/postgres/sql/recovery-state.ts';
-import { connect } from '../../postgres/connection/client.ts';
+import { connect, NoPasswordError } from '../../postgres/connection/client.ts';
 import { ServerError } from '../../postgres/port.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
 import type { View } from '../../turn/view.ts';
@@ -16,20 +16,31 @@ export interface Login {
 }
 
 const askMs = 1_000;
-/** A server that rejects the login or has no free connection is running. */
-const rejections = /^(28|53)/;
+/** The login is rejected, no connection is free, or the database is absent or closed to the role. */
+const rejections = /^(28|53|3D|42501)/;
 
-/** Throws if the standby's upstream answers as a primary. */
+/** Throws if the standby's upstream answers as a primary. Resolves to its address if it runs, but does not tell its role. */
 export async function refuseRunningUpstream(
   { receiver, settings }: ServerLook,
   { database, credentials }: Login,
   stop: AbortSignal,
-): Promise<void> {
+): Promise<string | null> {
   const host = receiver?.senderHost ?? settings.upstreamHost;
   const port = receiver?.senderPort ?? settings.upstreamPort;
-  if (host === null || port === null) return;
-  if ((await answerOf({ host, port, database }, credentials, stop)) === 'primary')
+  if (host === null || port === null) return null;
+  const answer = await answerOf({ host, port, database }, credentials, stop);
+  if (answer === 'primary')
     throw new Error(`the primary at ${host}:${port} is still running; stop it first, or use --force`);
+  return answer === 'rejects' ? `${host}:${port}` : null;
+}
+
+/** Throws unless the keys show that an upstream that rejects the login is a standby. */
+export function refuseUnknownUpstream(address: string, keys: ClusterKeys | null, self: string): void {
+  const upstream = keys?.members.get(self)?.value?.extras?.upstream ?? '';
+  if (isRunningStandby(keys?.members.get(upstream))) return;
+  throw new Error(
+    `the server at ${address} is still running and rejects the login, so it may be the primary; stop it first, or use --force`,
+  );
 }
 
 /** Throws if another member is a primary, such as a standby that was promoted before this one was repointed. */
@@ -50,12 +61,23 @@ export async function refuseOtherPrimary(
   );
 }
 
+function isRunningStandby(key: Key<Member> | undefined): boolean {
+  return key?.session != null && key.value?.role === 'replica' && key.value.state === 'running';
+}
+
+type Answer = 'primary' | 'standby' | 'rejects' | 'none';
+
 /** Only an answer counts: a dead host keeps its keys, and its stream, for many seconds. Fencing is the caller's job. */
-async function answerOf(
-  address: Address,
-  credentials: Credentials,
-  stop: AbortSignal,
-): Promise<'primary' | 'standby' | 'rejects' | 'none'> {
+async function answerOf(address: Address, credentials: Credentials, stop: AbortSignal): Promise<Answer> {
+  const answer = await ask(address, credentials, stop);
+  if (answer !== 'unclear') return answer;
+  // The failure may be this side's, such as a certificate that it does not trust. A login without any secret shows whether a server runs.
+  const ssl = { mode: 'disable', rootCert: null, cert: null, key: null } as const;
+  const bare = await ask(address, { user: credentials.user, password: null, passfile: null, ssl }, stop);
+  return bare === 'unclear' ? 'none' : bare;
+}
+
+async function ask(address: Address, credentials: Credentials, stop: AbortSignal): Promise<Answer | 'unclear'> {
   const limit = withTimeout(stop, askMs);
   try {
     const connection = await connect(
@@ -71,7 +93,9 @@ async function answerOf(
     }
   } catch (error) {
     stop.throwIfAborted();
-    return error instanceof ServerError && rejections.test(error.sqlstate ?? '') ? 'rejects' : 'none';
+    if (!(error instanceof ServerError)) return 'none';
+    if (error.cause instanceof NoPasswordError || rejections.test(error.sqlstate ?? '')) return 'rejects';
+    return error.trouble === 'other' ? 'unclear' : 'none';
   }
 }
 

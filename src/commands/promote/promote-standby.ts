@@ -27,8 +27,9 @@ import { UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { programVersion } from '../version.ts';
 import { announcePromotion } from './announce.ts';
+import { confirmIfBehind } from './better-standby.ts';
 import { releaseCaller } from './holder.ts';
-import { keysOrWarning, refuseOtherPrimary, refuseRunningUpstream } from './other-primary.ts';
+import { keysOrWarning, refuseOtherPrimary, refuseRunningUpstream, refuseUnknownUpstream } from './other-primary.ts';
 import { skipTarget } from './skip-target.ts';
 
 interface Options extends AgentFileOptions {
@@ -68,12 +69,14 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       (reading ??= dryTurn(config, programVersion(), 'assumed', stop).then(({ view }) => view));
     if (!options.force && !options.prepare) {
       const login = { database: postgresql.address.database, credentials: superuser() };
-      await refuseRunningUpstream(look, login, stop);
+      const rejecting = await refuseRunningUpstream(look, login, stop);
       const keys = await keysOrWarning(readView(), warn, stop);
       const foreign = keys === null ? null : foreignBecause(await readView(), look.systemIdentifier);
       if (foreign !== null)
         throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
       if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
+      if (rejecting !== null) refuseUnknownUpstream(rejecting, keys, name);
+      if (keys !== null) await confirmIfBehind(keys, name, look, terminal);
     }
     for (const obstacle of look.promotionObstacles ?? []) {
       if (endsServer(obstacle) && !options.force && !options.prepare)

@@ -1,6 +1,8 @@
-import { expect, test } from 'vitest';
-import { keysOrWarning } from '../../../src/commands/promote/other-primary.ts';
+import { describe, expect, test, vi } from 'vitest';
+import { confirmIfBehind } from '../../../src/commands/promote/better-standby.ts';
+import { keysOrWarning, refuseUnknownUpstream } from '../../../src/commands/promote/other-primary.ts';
 import { ConsulError } from '../../../src/consul/port.ts';
+import { aKey, aMember, aStandbyLook, sessionOf, someKeys } from '../../support/turns.ts';
 
 test.each([
   [new ConsulError('no answer', null), /^Consul cannot be read \(no answer\), so only the upstream/],
@@ -10,4 +12,39 @@ test.each([
   const warn = (text: string): void => void warnings.push(text);
   expect(await keysOrWarning(Promise.reject(error), warn, new AbortController().signal)).toBeNull();
   expect(warnings).toEqual([expect.stringMatching(expected)]);
+});
+
+function keysWith(gamma: Parameters<typeof aMember>[1], upstream = 'alpha') {
+  const beta = aMember('beta', { extras: { ...aMember('beta').extras!, upstream } });
+  const members = Object.entries({ alpha: aMember('alpha'), beta, gamma: aMember('gamma', gamma) });
+  return someKeys({ members: new Map(members.map(([name, one]) => [name, aKey(one, { session: sessionOf(name) })])) });
+}
+
+test('an upstream that rejects the login counts as a primary, unless its agent reports a standby', () => {
+  for (const keys of [null, keysWith({}), keysWith({}, 'absent')])
+    expect(() => refuseUnknownUpstream('db:5432', keys, 'beta')).toThrow('db:5432 is still running');
+  expect(() => refuseUnknownUpstream('db:5432', keysWith({}, 'gamma'), 'beta')).not.toThrow();
+});
+
+describe('promote on a standby that has less WAL than another', () => {
+  const look = aStandbyLook({ receivedLsn: 0x5000n, replayedLsn: 0x5000n });
+  const at = (position: bigint, timeline = look.timeline) =>
+    keysWith({ receiveLsn: position, xlogLocation: position, timeline });
+
+  test('warns, and goes on without a terminal', async () => {
+    const err = vi.fn();
+    await confirmIfBehind(at(0x5800n), 'beta', look, { err, confirm: null });
+    expect(err.mock.calls).toEqual([[expect.stringContaining('gamma has 2 kB more WAL than beta')]]);
+  });
+
+  test('stops if the operator declines', async () => {
+    const terminal = { err: vi.fn(), confirm: () => Promise.resolve(false) };
+    await expect(confirmIfBehind(at(0x5800n), 'beta', look, terminal)).rejects.toThrow('beta was not promoted');
+  });
+
+  test('ignores an equal position, and another timeline', async () => {
+    const err = vi.fn();
+    for (const keys of [at(0x5000n), at(0x5800n, 9)]) await confirmIfBehind(keys, 'beta', look, { err, confirm: null });
+    expect(err).not.toHaveBeenCalled();
+  });
 });
