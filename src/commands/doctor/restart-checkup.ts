@@ -4,7 +4,7 @@ import type { AgentConfig } from '../../config/agent.ts';
 import { hiddenServerFix, hiddenServerText } from '../../domain/hidden-server.ts';
 import { hint } from '../../domain/hints/hint.ts';
 import { step } from '../../domain/hints/steps.ts';
-import { unitOf } from '../../postgres/control/server-unit.ts';
+import { serviceIn, unitIn, unitOf } from '../../postgres/control/server-unit.ts';
 import { whyUnrestartable } from '../../postgres/control/unrestartable.ts';
 import { dataDirectory } from '../../postgres/files/data-directory.ts';
 import { majorOnDisk } from '../../postgres/files/recovery-signal.ts';
@@ -15,7 +15,7 @@ import { byUnit } from '../init/server-commands.ts';
 import type { Finding } from './checkup.ts';
 
 /** Whether the agent can stop and start its server, before a slot or a failover needs that. */
-export async function restartFindings({ name, managed, postgresql }: AgentConfig): Promise<readonly Finding[]> {
+export async function restartFindings({ name, ha, managed, postgresql }: AgentConfig): Promise<readonly Finding[]> {
   const { dataDir, control } = postgresql;
   const { isHidden, postmaster } = await findServer(dataDir);
   const finding = { member: name, subject: isHidden ? 'server_not_visible' : 'restart_impossible' };
@@ -26,10 +26,12 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
   // Without a server, this command's PATH would be judged in place of the agent's.
   const why = isHidden || postmaster !== null ? await whyUnrestartable(dataDir, control, 'unknown') : null;
   if (why === null && managed !== null) return [];
-  if (why === null && control.kind === 'pg_ctl') return unitFindings(name, dataDir);
   if (why === null) {
-    if (control.kind !== 'commands' || postmaster === null) return [];
+    if (postmaster === null) return [];
     const groups = await readFile(`/proc/${postmaster.pid}/cgroup`, 'utf8').catch(() => '');
+    if (control.kind === 'pg_ctl')
+      return ha === 'observe' && serviceIn(groups) === agentUnit ? [inAgentUnit(name)] : unitFindings(name, dataDir);
+    if (control.kind !== 'commands') return [];
     // Debian has no pg_ctl on the PATH.
     const binDir = postgresql.binDir ?? (await readlink(`/proc/${postmaster.pid}/exe`).then(dirname, () => null));
     return strayFindings(name, control.stop, groups, { dataDir, binDir });
@@ -39,6 +41,18 @@ export async function restartFindings({ name, managed, postgresql }: AgentConfig
   return (await hasTemplates(dataDir))
     ? [{ ...finding, state: 'ok', found: `${found}; most slots are copied without a restart`, fix: null }]
     : [{ ...finding, state: 'warning', found: `${found}; ${withoutRestarts.effect}`, fix: withoutRestarts.layout }];
+}
+
+const agentUnit = 'slotkeeper.service';
+
+function inAgentUnit(member: string): Finding {
+  return {
+    member,
+    subject: 'unit',
+    state: 'warning',
+    found: `the agent has restarted the server with pg_ctl, so it runs in ${agentUnit}, and its own unit does not stop it`,
+    fix: 'stop it with pg_ctl when it may be restarted, and start its unit; set postgresql.commands to keep it there',
+  };
 }
 
 /** After a restart with pg_ctl the server runs outside its unit, which then cannot stop it. */
@@ -53,7 +67,7 @@ async function unitFindings(member: string, dataDir: string): Promise<readonly F
       // Later versions are restarted only with the operator's permission.
       state: (await hasTemplates(dataDir)) ? 'ok' : 'warning',
       found: `a file copy of slots would restart the server with pg_ctl, after which ${unit} could not stop it`,
-      fix: `install polkitd, set postgresql.commands.start to "${start}" and postgresql.commands.stop to "${stop}" in the agent's file, and restart the agent`,
+      fix: `install polkitd, ${unitIn(`/${unit}`) === null ? `add a rule for ${unit} like /usr/share/polkit-1/rules.d/slotkeeper.rules, ` : ''}set postgresql.commands.start to "${start}" and postgresql.commands.stop to "${stop}" in the agent's file, and restart the agent`,
     },
   ];
 }

@@ -176,10 +176,10 @@ export const slotProblems = {
   },
   restart_impossible: {
     means:
-      "Some slots need a file copy on this standby, but its agent cannot stop and start the server. It does not find `pg_ctl`, cannot see the server's processes, or would end the server's container.",
+      "Some slots need a file copy on this standby, but its agent cannot stop and start the server. It does not find `pg_ctl`, cannot see the server's processes, would collide with systemd's own restart, or would end the server's container.",
     byItself:
       'The agent leaves the server running. From PostgreSQL 16 on, most slots become ready once their consumers advance.',
-    toDo: "set postgresql.bin_dir on a host, and restart the agent; with containers, run the agent in the server's, which must outlive the postmaster",
+    toDo: "set postgresql.bin_dir on a host, or postgresql.commands under systemd, and restart the agent; with containers, run the agent in the server's, which must outlive the postmaster",
     over: slotsSayReady,
   },
   restart_never: {

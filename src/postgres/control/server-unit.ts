@@ -10,6 +10,11 @@ export function unitIn(controlGroups: string): string | null {
   return /\/(postgresql[^/\n]*\.service)$/m.exec(controlGroups)?.[1] ?? null;
 }
 
+/** The same for a service of any name. */
+export function serviceIn(controlGroups: string): string | null {
+  return /\/([^/\n]+\.service)$/m.exec(controlGroups)?.[1] ?? null;
+}
+
 /** The systemd unit of a postmaster. A unit of another name must have it as its main process, unlike an agent's or Patroni's. */
 export async function unitOfServer(
   pid: string,
@@ -18,8 +23,8 @@ export async function unitOfServer(
 ): Promise<string | null> {
   const ofDistribution = unitIn(controlGroups);
   if (ofDistribution !== null) return ofDistribution;
-  const unit = /\/([^/\n]+\.service)$/m.exec(controlGroups)?.[1];
-  return unit !== undefined && (await propertyOf(unit, 'MainPID', systemctl)) === pid ? unit : null;
+  const unit = serviceIn(controlGroups);
+  return unit !== null && (await propertyOf(unit, 'MainPID', systemctl)) === pid ? unit : null;
 }
 
 /** The systemd unit of the server on this data directory; null = none, or the directory is private. */
@@ -28,6 +33,14 @@ export async function unitOf(dataDir: string, proc = '/proc'): Promise<string | 
   const [pid = ''] = (await textOf(dataDir, 'postmaster.pid')).split('\n', 1);
   const groups = pid === '' ? '' : await textOf(proc, pid, 'cgroup');
   return unitOfServer(pid, groups);
+}
+
+/** The unit that systemd would start again if its server were stopped without it; null = none is known. */
+export async function restartingUnitOf(pid: number, proc = '/proc', systemctl = 'systemctl'): Promise<string | null> {
+  const groups = await readFile(join(proc, String(pid), 'cgroup'), 'utf8').catch(() => '');
+  const unit = serviceIn(groups);
+  if (unit === null || (await propertyOf(unit, 'MainPID', systemctl)) !== String(pid)) return null;
+  return ['no', ''].includes(await propertyOf(unit, 'Restart', systemctl)) ? null : unit;
 }
 
 const pollMs = 50;

@@ -10,6 +10,7 @@ import { majorOnDisk } from '../files/recovery-signal.ts';
 import { findServer } from '../files/server-processes.ts';
 import type { ControlSettings } from '../settings.ts';
 import { missingProgram } from './installed.ts';
+import { restartingUnitOf } from './server-unit.ts';
 import { variablesOf } from './start-environment.ts';
 
 /** Init programs for containers, which exit when the command that they have started exits. */
@@ -33,6 +34,8 @@ export async function whyUnrestartable(
   } else if (endsContainer(postmaster))
     return 'the postmaster is the main process of its container, which would end with it';
   if (control.kind === 'commands') return null;
+  const unit = postmaster === null ? null : await restartingUnitOf(postmaster.pid);
+  if (unit !== null) return `${unit} has Restart=, so systemd would start a second server after a stop with pg_ctl`;
   // pg_ctl runs with the environment of the server that it replaces.
   const variables = postmaster === null ? null : await variablesOf(postmaster.pid);
   const { binDir } = control;

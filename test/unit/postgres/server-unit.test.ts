@@ -1,8 +1,9 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import {
+  restartingUnitOf,
   unitIn,
   unitOfServer,
   untilUnitHasEnded,
@@ -55,3 +56,19 @@ test('a unit of another name counts only if the postmaster is its main process',
   expect(await unitOfServer('42', '0::/system.slice/ledger.service\n', systemctl)).toBe('ledger.service');
   expect(await unitOfServer('43', '0::/system.slice/patroni.service\n', systemctl)).toBeNull();
 });
+
+test.each([
+  ['on-failure', 42, 'ledger.service'],
+  ['no', 42, null],
+  ['always', 7, null],
+])(
+  'with Restart=%s and the main process %i, the unit that would start the server again is %s',
+  async (restart, main, unit) => {
+    const systemctl = join(folder, `restart-${restart}`);
+    const script = `#!/bin/sh\ncase $2 in *MainPID) echo MainPID=${main};; *Restart) echo Restart=${restart};; esac\n`;
+    await writeFile(systemctl, script, { mode: 0o755 });
+    await mkdir(join(folder, '42'), { recursive: true });
+    await writeFile(join(folder, '42', 'cgroup'), '0::/system.slice/ledger.service\n');
+    expect(await restartingUnitOf(42, folder, systemctl)).toBe(unit);
+  },
+);
