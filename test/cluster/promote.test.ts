@@ -169,7 +169,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     expect(await gaps()).toEqual([]);
   });
 
-  test('a killed promotion reopens the server, and a commit before the skip is recorded as a gap', async () => {
+  test('an interrupted promotion goes on; a killed one reopens the server, and a commit before the skip is recorded as a gap', async () => {
     const { server, agent } = member('delta');
     const ceiling = await lose('gamma');
     // Holds the promotion just before the server accepts writes.
@@ -177,12 +177,19 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
       recovery_end_command: `touch ending; timeout 120 sh -c 'until [ -e go ]; do sleep 0.05; done'`,
     });
     const killPromotion = async (withGuard: boolean): Promise<void> => {
-      const command = spawn(process.execPath, [slotkeeperScript(), 'promote', agent.configFile], { stdio: 'ignore' });
+      const command = spawn(process.execPath, [slotkeeperScript(), 'promote', agent.configFile], {
+        stdio: ['ignore', 'ignore', 'pipe'],
+      });
+      let printed = '';
+      command.stderr.on('data', (data: Buffer) => (printed += data.toString()));
       const ended = once(command, 'exit');
       await eventually(async () => existsSync(join(server.dataDir, 'ending')) && (await isSuspended('delta')), {
         what: 'the barrier',
         timeoutMs,
       });
+      command.kill('SIGINT');
+      await expect.poll(() => printed, { timeout: timeoutMs }).toContain('is being completed');
+      expect(await isSuspended('delta')).toBe(true);
       if (withGuard && command.pid !== undefined)
         for (const { pid } of childrenOf({ pid: command.pid })) signalProcess(pid, 'SIGKILL');
       command.kill('SIGKILL');

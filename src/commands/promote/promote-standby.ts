@@ -48,7 +48,7 @@ const nextSteps =
 
 /** Promotes the local standby or, with `prepare`, guards the caller's promotion of it. Throws if it is not promoted. */
 export async function promoteStandby(options: Options, terminal: Terminal): Promise<void> {
-  const { stop } = terminal;
+  const { stop, deferSignals } = deferrableStop(terminal);
   const warn = (text: string): void => terminal.err(`slotkeeper: warning: ${text}`);
   const config = await agentConfig(options, terminal);
   const { name, ha, postgresql } = config;
@@ -101,8 +101,11 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     };
     const advances = (await reading?.then(lastAdvances, () => [])) ?? [];
     await whileAdvancing({ server, clock }, advances, () => announce(target?.beyond ?? furthestOf(look) ?? 0n));
-    const request = (session: Connection): Promise<void> =>
-      options.prepare ? untilRequested(directory, session, stop) : signalPromotion(directory, postmaster);
+    const request = (session: Connection): Promise<void> => {
+      if (options.prepare) return untilRequested(directory, session, stop);
+      deferSignals();
+      return signalPromotion(directory, postmaster);
+    };
     if (target === null) {
       await forgetSkip(directory);
       if (options.prepare) return;
@@ -129,6 +132,25 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     consul.close();
     await Promise.all([connection?.close(), server.close()]);
   }
+}
+
+/** A promotion cannot be taken back once it is requested, and giving up then would open the server before the skip. */
+function deferrableStop(terminal: Terminal): { readonly stop: AbortSignal; readonly deferSignals: () => void } {
+  const stop = new AbortController();
+  let isDeferred = false;
+  const onSignal = (): void =>
+    isDeferred
+      ? terminal.err(
+          'The promotion has begun, and is being completed. If you interrupt it again, consumers may miss changes.',
+        )
+      : stop.abort(terminal.stop.reason);
+  if (terminal.stop.aborted) onSignal();
+  terminal.stop.addEventListener('abort', onSignal, { once: true });
+  const deferSignals = (): void => {
+    isDeferred = true;
+    terminal.onHangup(() => undefined);
+  };
+  return { stop: stop.signal, deferSignals };
 }
 
 async function untilPrimary(connection: Connection, stop: AbortSignal): Promise<void> {
