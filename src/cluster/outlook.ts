@@ -207,7 +207,8 @@ function electionIn(keys: ClusterKeys): Outlook {
   const promotion = isManaged ? null : manualPromotionIn(keys, first.name);
   const former = keys.status?.value?.extras;
   const hadNoSlots = promotion !== null && former?.logical.size === 0 && former.unprotected.size === 0;
-  const isRemembered = hadNoSlots || (leader === null && keys.members.get(first.name)?.value?.lastSlots !== undefined);
+  const hasVerdicts = former != null && keys.members.get(first.name)?.value?.lastSlots !== undefined;
+  const isRemembered = hadNoSlots || (leader === null && hasVerdicts);
   return {
     ...nobody(keys, null),
     ...known,

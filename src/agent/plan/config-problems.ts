@@ -44,15 +44,16 @@ function consequenceFor({ config }: View): string {
 }
 
 function deleted(view: View): Problem {
+  const isRestored = view.self.ha === 'manage' && view.config !== null;
   const consequence =
     view.config === null
       ? 'its values are unknown here, so no slot is created or dropped, and new slots are not protected'
-      : 'its last valid values stay in effect, but only while this agent remembers them';
+      : `its last valid values stay in effect${isRestored ? '' : ', but only while this agent remembers them'}`;
   return {
     code: 'config_deleted',
     severity: view.config === null ? 'error' : 'warning',
     what: `the key config was deleted from Consul; ${consequence}`,
-    fix: hints.config_deleted.key,
+    fix: hints.config_deleted[isRestored ? 'managed' : 'key'],
   };
 }
 

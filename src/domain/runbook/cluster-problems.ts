@@ -48,12 +48,12 @@ export const clusterProblems = {
   },
   older_timeline: {
     means:
-      'This server runs as a primary, but the last leader published a later timeline. It is a former primary that has been started again, or an older backup. It lacks the commits of that timeline.',
+      'This server runs as a primary, but the last leader published a later timeline, or in an empty Consul another member reports one. It is a former primary that has been started again, or an older backup. It lacks the commits of that timeline.',
     byItself:
       'Its agent does not take the leader key, so Consul and the REST API send no client to it. It still accepts the writes of clients that connect directly.',
     toDo: ({ member }) =>
       hint`${step.stopPrimary(member, null)}, and start the newer primary and its agent; if that server is lost for good, run \`slotkeeper explain older_timeline\``,
-    also: hint`If it is lost, promote one of its standbys. Afterwards ${example.rejoin()}. Only if all those servers are lost, or you have chosen to give up their commits, ${example.forgetNewerTimeline()}: this server then leads. A standby that is on the later timeline cannot follow it, so ${example.rebuildStandby('<standby>')}.`,
+    also: hint`If it is lost, promote one of its standbys. Afterwards ${example.rejoin()}. Only if all those servers are lost, or you have chosen to give up their commits, ${example.forgetNewerTimeline()}: this server then leads. In an empty Consul, stop the agents of the members on the later timeline instead. A standby that is on the later timeline cannot follow it, so ${example.rebuildStandby('<standby>')}.`,
   },
   unproven_data: {
     means:
@@ -275,6 +275,10 @@ export const configProblems = {
       key: [
         'If the key was deleted',
         hint`before you restart any agent, run \`slotkeeper show-config\`, which prints the values that a running agent remembers. Save the whole configuration in a file, and ${step.replaceConfig()}; to use the defaults, write {} to the key with consul kv put`,
+      ],
+      managed: [
+        'With `ha: manage`',
+        "start the agents of all members, and wait for a leader, which restores the key; this member's copy may be older than the leader's",
       ],
       declarations: [
         'If all keys were lost',

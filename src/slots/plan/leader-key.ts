@@ -1,5 +1,6 @@
+import type { Key, Member } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
-import type { ServerTrouble } from '../../domain/server.ts';
+import type { ServerLook, ServerTrouble } from '../../domain/server.ts';
 import { answeringServer } from '../../turn/health.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
@@ -53,16 +54,24 @@ function takeScope(view: View, session: string): Intent | null {
 
 /**
  * Why this primary does not take the free key: `status` is from a later timeline, so this server lacks commits. A `status` from before
- * `initialize` is another cluster's. Beside Patroni, Patroni has chosen the primary.
+ * `initialize` is another cluster's. In an empty Consul, the other members' timelines count. Beside Patroni, Patroni has chosen the primary.
  */
 export function outrunBecause(view: View): Reason | null {
-  const [look, { status = null, initialize = null }] = [freshLook(view.local), view.consul.keys ?? {}];
-  const newest = status?.value?.extras?.timeline ?? 0;
-  if (look?.role !== 'primary' || newest <= look.timeline || holdsLeader(view)) return null;
-  const isOurs = (initialize?.modifyIndex ?? Infinity) < (status?.modifyIndex ?? 0) && refusalOf(view) === null;
-  return isOurs && !mandateOf(view.self).promotes && !isBesidePatroni(view)
+  const look = freshLook(view.local);
+  const { status = null, initialize = null, members = [] } = view.consul.keys ?? {};
+  if (look?.role !== 'primary' || holdsLeader(view)) return null;
+  const ofMembers = initialize === null ? [...members].flatMap(([, key]) => timelineOf(key, look)) : [];
+  const isStatusOurs = (initialize?.modifyIndex ?? Infinity) < (status?.modifyIndex ?? 0);
+  const newest = Math.max(isStatusOurs ? (status?.value?.extras?.timeline ?? 0) : 0, ...ofMembers);
+  const isOutrun = newest > look.timeline && refusalOf(view) === null;
+  return isOutrun && !mandateOf(view.self).promotes && !isBesidePatroni(view)
     ? { code: 'former_primary', timeline: look.timeline, newest }
     : null;
+}
+
+/** Empty unless the member's agent runs, and its server belongs to the same cluster. */
+function timelineOf({ session, value }: Key<Member>, { systemIdentifier }: ServerLook): readonly number[] {
+  return session !== null && value?.extras?.systemIdentifier === systemIdentifier ? [value.timeline ?? 0] : [];
 }
 
 /**

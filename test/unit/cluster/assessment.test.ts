@@ -348,6 +348,11 @@ describe('ha: observe with the primary dead', () => {
     );
   });
 
+  test('does not say that there are no slots if status is gone too', () => {
+    const { outlook } = assess({ ...keysOf({ beta: published('beta') }), status: null });
+    expect(sayOutlook(outlook)).toContain('the state of the slots is unknown');
+  });
+
   test('says what that standby lacks, and names a stopped one that may have more', () => {
     const behind = leaderless.status!.value!.optime - 2_048n;
     const beta = { ...published('beta'), receiveLsn: behind - 4_096n, xlogLocation: behind };

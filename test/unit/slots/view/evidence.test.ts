@@ -9,7 +9,17 @@ import { missingSlots, unreadySlots } from '../../../../src/manage/plan/fitness.
 import type { View } from '../../../../src/turn/view.ts';
 import { aSyncedSlot, onStandby } from '../../../support/native.ts';
 import { aConfig, actionsOf, after, done, failed, later, statusKey, withLook } from '../../../support/situations.ts';
-import { aKey, aLogicalSlot, aPosition, aPrimaryLook, aStandbyLook, aView, someKeys } from '../../../support/turns.ts';
+import {
+  aKey,
+  aLogicalSlot,
+  aMember,
+  aPosition,
+  aPrimaryLook,
+  aStandbyLook,
+  aView,
+  sessionOf,
+  someKeys,
+} from '../../../support/turns.ts';
 
 const advance = { kind: 'advance_logical_slot', slot: 'orders', database: 'shop', target: 0x3000n } as const;
 const probe = { ...advance, kind: 'probe_slot' } as const;
@@ -159,6 +169,23 @@ test.each([
   const keys = someKeys({ leader: null, status, members, initialize: { ...initialize!, modifyIndex: 5 } });
   const booted = after(aView('alpha'), [
     { kind: 'keys', keys: { ...keys, config: aKey(aConfig()) } },
+    { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
+  ]);
+  expect(actionsOf(booted, 'acquire_leader').length).toBe(Number(takesKey));
+  expect(problemsOf(booted).some(({ code }) => code === 'older_timeline')).toBe(!takesKey);
+});
+
+test.each([
+  ['of its cluster', aMember('beta').extras!.systemIdentifier, false],
+  ['of another cluster', '42', true],
+])('in an empty Consul, a primary heeds the later timeline of a standby %s', (_, systemIdentifier, takesKey) => {
+  const beta = aMember('beta', { timeline: 2, extras: { ...aMember('beta').extras!, systemIdentifier } });
+  const members = new Map([...someKeys().members, ['beta', aKey(beta, { session: sessionOf('beta') })]]);
+  const booted = after(aView('alpha'), [
+    {
+      kind: 'keys',
+      keys: someKeys({ leader: null, status: null, initialize: null, members, config: aKey(aConfig()) }),
+    },
     { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
   ]);
   expect(actionsOf(booted, 'acquire_leader').length).toBe(Number(takesKey));
