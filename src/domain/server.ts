@@ -175,6 +175,8 @@ export interface ServerLook {
   readonly startedAtWallMs: number;
   /** Standby: why its agent cannot stop and start it; absent = no obstacle is known. */
   readonly unrestartable?: string;
+  /** `wal_keep_size` would keep its value after ALTER SYSTEM and a reload. */
+  readonly ignoresWalReserve?: true;
   /** Changes with every start and reload; absent = unknown. */
   readonly configReadAtWallMs?: number;
   /** Primary: `pg_current_wal_lsn()`, written. Standby: null. */

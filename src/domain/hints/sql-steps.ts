@@ -24,7 +24,7 @@ export const sqlSteps = named({
       sql`ALTER SYSTEM SET ${settingNames([name])} = ${typeof value === 'object' ? identifiers(value) : value};`;
     return run({ text: reloads ? `${text} SELECT pg_reload_conf();` : text }, sqlOn(member));
   },
-  /** Right in every mode: nothing overrides `ALTER SYSTEM`. */
+  /** Right in every mode: no file overrides `ALTER SYSTEM`. */
   resetSystem: (member: string = '<member>', name: string = '<setting>') =>
     run(sql`ALTER SYSTEM RESET ${settingNames([name])}; SELECT pg_reload_conf();`, sqlOn(member)),
   /** The last host and port take effect, so the standby keeps its other options. That does not hold for a URI or `hostaddr`. */

@@ -65,3 +65,16 @@ FROM pg_catalog.pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'`
 export function declareReserveSetting(): Statement<null> {
   return { verb: `declare ${reserveSetting}`, text: `SET ${reserveSetting} = ''`, values: [], read: nothing };
 }
+
+/** Whether ALTER SYSTEM cannot change `wal_keep_size`: the command line sets it, or an error in a file makes a reload apply nothing. */
+export function isKeepSizeFixed(): Statement<boolean> {
+  return {
+    verb: 'check whether wal_keep_size can be changed',
+    text: `
+SELECT EXISTS (SELECT FROM pg_catalog.pg_settings WHERE name = 'wal_keep_size' AND source = 'command line')
+  OR coalesce(pg_catalog.bool_or(error IS NOT NULL) AND NOT pg_catalog.bool_or(applied), false) AS "isFixed"
+FROM pg_catalog.pg_file_settings`,
+    values: [],
+    read: (rows) => oneRow(z.object({ isFixed: z.boolean() }))(rows).isFixed,
+  };
+}

@@ -48,6 +48,7 @@ import { createLooker } from './look/looker.ts';
 import { withResults } from './look/occasional.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
 import { watchPromotion } from './look/promotion-watch.ts';
+import { watchReserve } from './look/reserve-watch.ts';
 import { publicationAccess } from './look/publication-access.ts';
 import { watchPublications } from './look/publication-watch.ts';
 import { positionsAtShutdown } from './look/saved-positions.ts';
@@ -143,6 +144,7 @@ export function createLocalServer(
   const pluginPace = { clock, awaitedMs: timeouts.lookMs };
   const pluginFacts = watchPlugins(ask, (signal) => briefly(address.database, signal), pluginPace, closing.signal);
   const loginFacts = watchConsumerLogins(directory, ask, pace, closing.signal);
+  const reserveFacts = watchReserve(ask, pace, closing.signal);
   const promotionFacts = watchPromotion(
     directory,
     { ask, run: pool.run.bind(pool), connect: (database, signal) => briefly(database, signal, { forPerson: true }) },
@@ -244,6 +246,7 @@ export function createLocalServer(
       const checked = withResults(withWal, [
         await pluginFacts(row),
         { result: null, unmade: prober.unmadeIn(row) },
+        await reserveFacts(withWal),
         ...(row.inRecovery ? [await promotionFacts(withWal)] : []),
         ...(consumerLogins === undefined ? [] : [await loginFacts(withWal, consumerLogins)]),
       ]);

@@ -14,8 +14,8 @@ export function invalidationPoint(slot: LogicalSlot, { settings }: ServerLook): 
 }
 
 /** Whether the agent can exempt skipped WAL from `max_slot_wal_keep_size` on this server. */
-export function canReserveWal({ privileges, settings }: ServerLook): boolean {
-  return privileges.superuser && settings.forbidsAlterSystem !== true;
+export function canReserveWal({ privileges, settings, ignoresWalReserve }: ServerLook): boolean {
+  return privileges.superuser && settings.forbidsAlterSystem !== true && ignoresWalReserve !== true;
 }
 
 /** The logical slots that `max_slot_wal_keep_size` invalidates after a skip past `beyond`, unless WAL is reserved. */
