@@ -109,7 +109,9 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
       : `the ${isEmpty ? "agent's" : 'PostgreSQL'} log`;
     const former = '; it is a former primary, so do not start it before you have run `slotkeeper doctor` there';
     const fix = `check ${logs} on ${inProse(name)}${isStoppedFormerPrimary(keys, name) ? former : ''}`;
-    add('server', 'error', `PostgreSQL is not running (${state})`, fix);
+    const found =
+      state === 'stopping' ? 'PostgreSQL has not finished its shutdown' : `PostgreSQL is not running (${state})`;
+    add('server', 'error', found, fix);
   }
   const problems = extras?.problems ?? [];
   return [

@@ -169,7 +169,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     expect(await gaps()).toEqual([]);
   });
 
-  test('an interrupted promotion goes on; a killed one reopens the server, and a commit before the skip is recorded as a gap', async () => {
+  test('an interrupt is deferred, a killed promotion reopens the server, and a commit before the skip is recorded as a gap', async () => {
     const { server, agent } = member('delta');
     const ceiling = await lose('gamma');
     // Holds the promotion just before the server accepts writes.

@@ -171,12 +171,13 @@ export class PostgresServer {
   }
 
   /** Starts without waiting until it takes connections. */
-  async launch(): Promise<void> {
+  async launch(args: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Promise<void> {
     await this.#expectStopped();
     this.#process = await this.#sandbox.spawn({
       name: this.name,
       command: join(this.binDir, 'postgres'),
-      args: ['-D', this.dataDir, ...layoutArguments(this)],
+      args: ['-D', this.dataDir, ...layoutArguments(this), ...args],
+      env,
       logFile: this.#stderrFile,
       cwd: this.home,
       user: 'server',

@@ -341,8 +341,8 @@ describe('the names of stored files', () => {
   });
 
   test('include every name of that form in the code that writes to the data directory', () => {
-    // Two server settings, the agent's own file and its unit.
-    const others = /: slotkeeper\.(closed|wal_reserve|yml|service)$/;
+    // Two server settings, the agent's own file, its unit and its polkit rule.
+    const others = /: slotkeeper\.(closed|wal_reserve|yml|service|rules)$/;
     const found = spelled(
       under('postgres', 'slots/postgres', 'manage/postgres', 'manage/lifeline', 'commands'),
       /[\w.]*(\.slotkeeper|slotkeeper\.(?!\s))[\w.-]*/g,

@@ -1,6 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
-import { addressOf, primariesIn } from '../../cluster/members.ts';
+import { addressOf } from '../../cluster/members.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -16,8 +16,11 @@ export interface Login {
 }
 
 const askMs = 1_000;
-/** The login is rejected, no connection is free, or the database is absent or closed to the role. */
-const rejections = /^(28|53|3D|42501)/;
+/**
+ * The login is rejected, no connection is free, the database is absent or closed to the role, or the server is starting or stopping. In
+ * a smart shutdown, open sessions go on writing.
+ */
+const rejections = /^(28|53|3D|42501|57P03)/;
 
 /** Throws if the standby's upstream answers as a primary. Resolves to its address if it runs, but does not tell its role. */
 export async function refuseRunningUpstream(
@@ -37,7 +40,7 @@ export async function refuseRunningUpstream(
 /** Throws unless the keys show that an upstream that rejects the login is a standby. */
 export function refuseUnknownUpstream(address: string, keys: ClusterKeys | null, self: string): void {
   const upstream = keys?.members.get(self)?.value?.extras?.upstream ?? '';
-  if (isRunningStandby(keys?.members.get(upstream))) return;
+  if (reportedRole(keys?.members.get(upstream)) === 'replica') return;
   throw new Error(
     `the server at ${address} is still running and rejects the login, so it may be the primary; stop it first, or use --force`,
   );
@@ -55,14 +58,14 @@ export async function refuseOtherPrimary(
       const address = addressOf(key);
       if (name === self || address === null) return;
       const answer = await answerOf({ ...address, database }, credentials, stop);
-      if (answer === 'primary' || (answer === 'rejects' && primariesIn(keys).includes(name)))
+      if (answer === 'primary' || (answer === 'rejects' && reportedRole(key) === 'primary'))
         throw new Error(`${name} is still running as a primary; make ${self} follow it, stop it first, or use --force`);
     }),
   );
 }
 
-function isRunningStandby(key: Key<Member> | undefined): boolean {
-  return key?.session != null && key.value?.role === 'replica' && key.value.state === 'running';
+function reportedRole(key: Key<Member> | undefined): Member['role'] | undefined {
+  return key?.session == null ? undefined : key.value?.role;
 }
 
 type Answer = 'primary' | 'standby' | 'rejects' | 'none';

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import {
   appendFile,
   chmod,
@@ -10,10 +11,12 @@ import {
   utimes,
   writeFile,
 } from 'node:fs/promises';
+import { createServer } from 'node:net';
 import { dirname, join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { refuseRunningUpstream } from '../../../src/commands/promote/other-primary.ts';
 import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { openFiles } from '../../../src/slots/postgres/sql/open-catalogs.ts';
@@ -21,6 +24,7 @@ import { writeOwned } from '../../sandbox/base-backup.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
+import { signalProcess } from '../../sandbox/system.ts';
 import { makeAuthority } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
 import { oneInCi } from '../../support/extent.ts';
@@ -210,6 +214,14 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       expect(await standby.query('show listen_addresses')).toEqual([{ listen_addresses: '127.0.0.1,192.0.2.1' }]);
       expect(await judged({ address: '192.0.2.7' })).toBe('listen_addresses');
     });
+
+    test("takes no other program's socket on that port for the server's", async () => {
+      // An address in this form does not count as loopback.
+      const proxy = createServer().listen(standby.port, '::ffff:127.0.0.2');
+      onTestFinished(() => void proxy.close());
+      await once(proxy, 'listening');
+      expect(await judged({ address: '192.0.2.7' })).toBe('listen_addresses');
+    });
   });
 
   describe('an obstacle to the promotion', () => {
@@ -283,6 +295,16 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       await standby.alterSystem({ recovery_end_command: command });
       const expected = program === null ? [] : [{ kind: 'command', setting: 'recovery_end_command', program }];
       await expect.poll(obstacles, { timeout: 20_000 }).toEqual(expected);
+    });
+
+    test('is a missing recovery program, also if the server has no PATH', async () => {
+      await standby.alterSystem({ recovery_end_command: 'no-such-program' });
+      await standby.stop();
+      await standby.launch([], { PATH: undefined });
+      await standby.untilReady();
+      await untilObstacles([{ kind: 'command', setting: 'recovery_end_command', program: 'no-such-program' }]);
+      await standby.alterSystem({ recovery_end_command: 'touch done' });
+      await untilObstacles([]);
     });
 
     test('is a recovery target that has not been reached', async () => {
@@ -401,6 +423,21 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
     expect(new Set(stamps).size).toBe(4);
   });
 
+  test('a reserve for the WAL skip is known to be ignored with an option, or with an error in a file', async () => {
+    const isIgnored = async () => (await lookAt(standby, () => true)).ignoresWalReserve;
+    await standby.alterSystem({ max_slot_wal_keep_size: '1GB' });
+    expect(await isIgnored()).toBeUndefined();
+    const file = join(standby.dataDir, 'postgresql.conf');
+    const text = await readFile(file, 'utf8');
+    await appendFile(file, 'no_such_setting = 1\n');
+    await lookAt(standby, (look) => look.ignoresWalReserve === true);
+    await writeFile(file, text);
+    await standby.stop();
+    await standby.launch(['-c', 'wal_keep_size=16MB']);
+    await standby.untilReady();
+    await lookAt(standby, (look) => look.ignoresWalReserve === true);
+  });
+
   test("a catalog of a slot's database that the server cannot open is an obstacle", async () => {
     const [catalog] = await primary.query<{ path: string }>(
       `select pg_relation_filepath('pg_publication_rel') as path`,
@@ -410,5 +447,15 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
     expect(promotionObstacles).toEqual([
       { kind: 'catalogs', database: 'postgres', message: expect.stringContaining(catalog!.path) as string },
     ]);
+  });
+
+  test('a primary in a smart shutdown still counts as running', async () => {
+    const look = await lookAt(standby, ({ receiver }) => receiver !== null);
+    await primary.withClient(async () => {
+      signalProcess((await primary.postmasterPid())!, 'SIGTERM');
+      const answer = () =>
+        refuseRunningUpstream(look, { database: 'postgres', credentials: superuser }, never).catch(() => 'admitted');
+      await expect.poll(answer, { timeout: 20_000 }).toBe(`127.0.0.1:${primary.port}`);
+    });
   });
 });

@@ -2,7 +2,7 @@
 // in a reload, and `listen_addresses` and `ssl` then show values that are not in effect.
 
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile, readlink } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { endianness } from 'node:os';
 import { connect as connectTls } from 'node:tls';
@@ -25,7 +25,7 @@ export async function listenersOf(root: string, asksForTls: boolean): Promise<Li
   const [{ postmaster }, lock] = await Promise.all([findServer(root), readLockFile(root)]);
   if (postmaster === null || lock === null || !sharesNetwork(postmaster.pid)) return null;
   const tables = ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'utf8').catch(() => ''));
-  const bound = boundIn((await Promise.all(tables)).join(''), lock.port);
+  const bound = boundIn((await Promise.all(tables)).join(''), lock.port, await socketsOf(postmaster.pid));
   const [first] = bound;
   if (first === undefined) return null;
   return {
@@ -34,10 +34,23 @@ export async function listenersOf(root: string, asksForTls: boolean): Promise<Li
   };
 }
 
-/** The addresses that listen on `port`. The kernel prints each as 32-bit words in the machine's byte order. */
-function boundIn(table: string, port: number): readonly string[] {
-  return [...table.matchAll(/^\s*\d+: (\w+):(\w+) \S+ (\w+) /gm)].flatMap(([, hex = '', hexPort = '', state]) => {
+/** The targets of a process's descriptors, such as `socket:[1234]`; null = they are not visible. */
+async function socketsOf(pid: number): Promise<readonly string[] | null> {
+  const folder = `/proc/${pid}/fd`;
+  const names = await readdir(folder).catch(() => []);
+  const targets = await Promise.all(names.map((name) => readlink(`${folder}/${name}`).catch(() => '')));
+  return targets.some((target) => target !== '') ? targets : null;
+}
+
+/**
+ * The addresses on which the server listens. A proxy can have the same port on another address. The kernel prints each address as 32-bit
+ * words in the machine's byte order.
+ */
+function boundIn(table: string, port: number, own: readonly string[] | null): readonly string[] {
+  const rows = table.matchAll(/^\s*\d+: (\w+):(\w+) \S+ (\w+)(?: +\S+){5} +(\d+)/gm);
+  return [...rows].flatMap(([, hex = '', hexPort = '', state, inode = '']) => {
     if (state !== listeningState || Number.parseInt(hexPort, 16) !== port) return [];
+    if (own?.includes(`socket:[${inode}]`) === false) return [];
     const bytes = Buffer.from(hex, 'hex');
     if (endianness() === 'LE') bytes.swap32();
     if (bytes.length === 4) return bytes.join('.');

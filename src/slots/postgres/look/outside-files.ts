@@ -22,9 +22,12 @@ const programPattern = /^\s*(?:(?:(?:\/usr\/bin\/)?env|(?!PATH=)\w+=[\w./:+-]*)\
 const shellWords =
   /^(\.|case|cd|command|echo|eval|exec|exit|export|false|for|if|printf|set|source|test|true|ulimit|umask|unset|until|while)$/;
 
+/** Where dash and bash look without PATH, which `pg_ctlcluster` does not pass on. */
+const shellPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
 /** The files as the postmaster sees them. It can have another PATH, other groups and other mounts than the agent. */
 interface ServerFiles {
-  readonly path: string | undefined;
+  readonly path: string;
   place(path: string): string;
   mayUse(path: string, needs: number): Promise<'yes' | 'missing' | 'denied'>;
 }
@@ -80,14 +83,12 @@ async function filesOfServer(root: string): Promise<ServerFiles | null> {
       () => 'denied',
     );
   };
-  return { path: variables['PATH'], place, mayUse };
+  return { path: variables['PATH'] ?? shellPath, place, mayUse };
 }
 
 async function mayExecute(files: ServerFiles, program: string): Promise<boolean> {
-  const places = program.includes('/')
-    ? [program]
-    : files.path?.split(delimiter).map((folder) => join(folder, program));
-  return places === undefined || (await Promise.all(places.map((path) => files.mayUse(path, X_OK)))).includes('yes');
+  const places = program.includes('/') ? [program] : files.path.split(delimiter).map((folder) => join(folder, program));
+  return (await Promise.all(places.map((path) => files.mayUse(path, X_OK)))).includes('yes');
 }
 
 /** A mount point without its volume is there, but lacks the folder of this major version. */

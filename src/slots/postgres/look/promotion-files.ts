@@ -6,6 +6,7 @@ import { defaultWalSegmentBytes, type ServerLook } from '../../../domain/server.
 import { majorOf } from '../../../domain/version.ts';
 import { type DataDirectory, namesIn, walFileName } from '../../../postgres/files/data-directory.ts';
 import { nullWhenMissing } from '../../../postgres/files/durable-file.ts';
+import { freeBytesIn } from '../../../postgres/files/free-space.ts';
 import { isPermitted } from '../../../postgres/files/unreadable-files.ts';
 
 const { R_OK, W_OK, X_OK } = constants;
@@ -23,7 +24,7 @@ export async function diskObstacles(
     const found = await statfs(join(root, path)).catch(nullWhenMissing);
     // Some file systems report no sizes, or no inodes.
     if (found === null || found.blocks === 0) continue;
-    if (found.bavail * found.bsize < bytes || (found.files > 0 && found.ffree < 16))
+    if (freeBytesIn(found) < bytes || (found.files > 0 && found.ffree < 16))
       return [{ kind: 'disk', path, neededBytes: bytes }];
   }
   return [];
