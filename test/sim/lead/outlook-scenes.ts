@@ -25,6 +25,8 @@ const before: readonly ((world: LeadWorld, leader: LeadMember, random: Random) =
   },
 ];
 
+const settledMs = 200;
+
 /** What a standby's agent says right before the primary dies is what comes. */
 export const outlookScenes = {
   outlookComesTrue: {
@@ -41,13 +43,17 @@ export const outlookScenes = {
         const leader = leaderOf(world);
         if (leader !== null) random.pick(before)(world, leader, random);
       });
-      world.time.in(happenedMs + random.int(0, 10_000), () => {
+      // A change of the key `sync` takes a moment to reach the members' candidacies, on which the outlook rests.
+      const dieIfSettled = (earlier: string | null): void => {
         const leader = leaderOf(world);
         const view = leader === null ? null : toldBy(othersThan(world, leader));
         if (leader === null || view === null) return;
+        const listed = leader.agent?.turn?.view.consul.keys?.sync?.value?.standbys.join() ?? '';
+        if (listed !== earlier) return void world.time.in(settledMs, () => dieIfSettled(listed));
         said = outlookOfView(view);
         remove(world, leader);
-      });
+      };
+      world.time.in(happenedMs + random.int(0, 10_000), () => dieIfSettled(null));
       return () => {
         if (said === null) return null;
         for (const kind of kindsOf(said)) world.tally.count(`outlook: ${kind}`);
