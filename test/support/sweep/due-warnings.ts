@@ -18,6 +18,7 @@ const risks: readonly (readonly [state: RegExp, reason: string])[] = [
     /\/(max_slot_wal_keep_size|idle_replication_slot_timeout)=[01]$/,
     'a short stall of the consumer invalidates the slot',
   ],
+  [/^start\/(keep-size-as-option|reload-blocked)$/, 'the WAL skip would be omitted to save the slot'],
   [/^disk\/.*\/(\d\d?MB-free|no-inodes)$/, 'the disk is full after a few more WAL segments or files'],
   [/^role\/agent\/(nologin|nosuperuser|renamed)$|\/agent-removed$/, 'the agent cannot maintain the copy'],
   [/^role\/standby\/(nologin|noreplication|renamed)$|\/standby-removed$/, 'a standby cannot connect again'],

@@ -9,6 +9,7 @@ const ranks: Readonly<Record<string, number>> = {
   control: 0,
   disk: 1,
   plugin: 1,
+  start: 1,
   hba: 1,
   role: 1,
   file: 2,

@@ -17,6 +17,7 @@ import { emptyPair, prepare } from './pair.ts';
 import { pluginStates } from './plugin-states.ts';
 import { having, judged, resultLine, summary, type Result } from './results.ts';
 import { settingStates } from './setting-states.ts';
+import { startStates } from './start-states.ts';
 import { allTrials } from './spread.ts';
 import type { State, Trial } from './state.ts';
 import { runTrial, startSound, type Origin } from './trial.ts';
@@ -42,7 +43,14 @@ export function sweep(
     const consul = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', config });
     const origins = new Map<number, Origin>();
     const states = new Map<number, readonly State[]>();
-    const ofEveryMajor = [control, ...(await diskStates()), ...pluginStates, ...hbaStates, ...roleStates];
+    const ofEveryMajor = [
+      control,
+      ...(await diskStates()),
+      ...pluginStates,
+      ...startStates,
+      ...hbaStates,
+      ...roleStates,
+    ];
     await Promise.all(
       majorsOr([15, 18]).map(async (major) => {
         const origin = await prepareOrigin(sandbox, consul, major);
