@@ -63,7 +63,7 @@ export const leaderReasons = {
     'its WAL has not yet passed the positions that consumers of the former primary may have reached',
   positions_out_of_reach: ({ bytes }: { readonly bytes: bigint }) => `it is ${bytes} bytes away`,
   skip_exceeds_limit: ({ slot }: { readonly slot: string }) =>
-    `the WAL skip would invalidate slot ${slot} under max_slot_wal_keep_size, and the agent cannot use ALTER SYSTEM`,
+    `the WAL skip would invalidate slot ${slot} under max_slot_wal_keep_size, and the agent cannot raise wal_keep_size`,
   skip_exceeds_disk: () => 'pg_wal has too little free space for the WAL skip',
   no_privilege_to_pass: () => 'the agent may not execute pg_switch_wal() and pg_create_restore_point(text)',
 

@@ -1,4 +1,6 @@
 import * as z from 'zod';
+import { formatLsn, type Lsn } from '../../domain/lsn.ts';
+import { templatePrefix } from '../../domain/template.ts';
 import type { HeldReserve } from '../../domain/wal-skip.ts';
 import { nothing, oneRow, type Statement } from '../connection/statement.ts';
 
@@ -76,5 +78,20 @@ SELECT EXISTS (SELECT FROM pg_catalog.pg_settings WHERE name = 'wal_keep_size' A
 FROM pg_catalog.pg_file_settings`,
     values: [],
     read: (rows) => oneRow(z.object({ isFixed: z.boolean() }))(rows).isFixed,
+  };
+}
+
+/** A consumer's slot that the settings in effect would invalidate after a skip past `beyond`; null = none. */
+export function slotLostBySkip(beyond: Lsn): Statement<string | null> {
+  const segmentOf = (lsn: string): string => `pg_catalog.div(${lsn} - '0/0', segment)`;
+  return {
+    verb: 'check that the slots survive the WAL skip',
+    text: `
+SELECT pg_catalog.min(slot_name::text) AS slot FROM pg_catalog.pg_replication_slots,
+  (SELECT ${sizeOf('max_slot_wal_keep_size')} AS most, ${sizeOf('wal_keep_size')} AS kept, ${sizeOf('wal_segment_size')} AS segment) sizes
+WHERE slot_type = 'logical' AND NOT temporary AND pg_catalog.strpos(slot_name, $2) <> 1 AND most >= 0
+  AND ${segmentOf('$1::pg_catalog.pg_lsn')} >= ${segmentOf('restart_lsn')} + greatest(most, kept) / segment`,
+    values: [formatLsn(beyond), templatePrefix],
+    read: (rows) => oneRow(z.object({ slot: z.string().nullable() }))(rows).slot,
   };
 }

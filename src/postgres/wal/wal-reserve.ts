@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { reserveWithSkip, type SkipWarning, type WalReserve } from '../../domain/wal-skip.ts';
 import type { Connection } from '../connection/client.ts';
 import { alterSystem, reloadConfiguration } from '../sql/alter-system.ts';
@@ -13,6 +14,7 @@ import {
   type ReserveRecord,
   reserveSetting,
   slotLimitBytes,
+  slotLostBySkip,
 } from '../sql/wal-reserve.ts';
 import { passPositions } from './pass-positions.ts';
 
@@ -22,8 +24,33 @@ import { passPositions } from './pass-positions.ts';
 const mebibyte = 2n ** 20n;
 const mostMebibytes = 2n ** 31n - 1n;
 
-/** Makes room for a skip from `end` past `beyond`. Does nothing if slots may retain any amount of WAL. */
-export async function reserveForSkip(
+interface Skip {
+  readonly end: Lsn;
+  readonly beyond: Lsn;
+  readonly clock: Clock;
+  readonly warn: SkipWarning | undefined;
+}
+
+/** Makes room for a skip. Resolves to why it must be omitted, if that fails and the skip would cost a slot (S9.12); otherwise to null. */
+export async function prepareSkip(
+  connection: Connection,
+  { end, beyond, clock, warn }: Skip,
+  signal: AbortSignal,
+): Promise<string | null> {
+  try {
+    await reserveForSkip(connection, end, beyond, clock, signal);
+    return null;
+  } catch (error) {
+    signal.throwIfAborted();
+    warn?.(`could not raise wal_keep_size: ${describeError(error)}`);
+    const slot = await connection.run(slotLostBySkip(beyond), signal);
+    const why: Reason | null = slot === null ? null : { code: 'skip_exceeds_limit', slot };
+    return why === null ? null : sentenceOf(why);
+  }
+}
+
+/** Does nothing if slots may retain any amount of WAL. */
+async function reserveForSkip(
   connection: Connection,
   end: Lsn,
   beyond: Lsn,
@@ -45,11 +72,8 @@ export async function passWithReserve(
 ): Promise<Lsn> {
   if (beyond !== null) {
     const end = await connection.run(endOfWal(), signal);
-    // Where the agent may not change settings, the planner asks only for a skip that fits the limit.
-    await reserveForSkip(connection, end, beyond, clock, signal).catch((error: unknown) => {
-      signal.throwIfAborted();
-      warn?.(`could not raise wal_keep_size: ${describeError(error)}`);
-    });
+    const obstacle = await prepareSkip(connection, { end, beyond, clock, warn }, signal);
+    if (obstacle !== null) throw new Error(obstacle);
   }
   return passPositions(connection, beyond, signal);
 }

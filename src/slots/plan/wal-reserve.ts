@@ -8,7 +8,7 @@ import { act, type Intent } from '../../turn/intent.ts';
 import { freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { dueAtPromotion, dueOfSuccessor } from '../view/positions.ts';
-import { canReserveWal, skipLimitedBecause, slotsOverLimit } from '../view/wal-limit.ts';
+import { mayAlterSystem, skipLimitedBecause, slotsOverLimit } from '../view/wal-limit.ts';
 
 /** A reserve whose skip has not happened by then was made for a promotion that was abandoned. */
 const unusedForMs = 10 * 60_000;
@@ -18,7 +18,7 @@ export function planWalReserve(view: View): readonly Intent[] {
   const look = freshLook(view.local);
   const end = look === null ? null : furthestOf(look);
   // A promotion makes its own reserve.
-  if (look === null || end === null || !canReserveWal(look) || view.running.has('server')) return [];
+  if (look === null || end === null || !mayAlterSystem(look) || view.running.has('server')) return [];
   const { walReserve: held, maxSlotWalKeepBytes: limit } = look.settings;
   const needs = limit === null ? [] : [...stillNeeded(view, look, end), ...neededByStandby(view, look, end)];
   if (needs.length === 0) return held === undefined ? [] : [act({ kind: 'reserve_wal', reserve: null })];

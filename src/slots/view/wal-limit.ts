@@ -13,19 +13,34 @@ export function invalidationPoint(slot: LogicalSlot, { settings }: ServerLook): 
   return (slot.restartLsn / segment + kept / segment + 1n) * segment;
 }
 
-/** Whether the agent can exempt skipped WAL from `max_slot_wal_keep_size` on this server. */
-export function canReserveWal({ privileges, settings, ignoresWalReserve }: ServerLook): boolean {
-  return privileges.superuser && settings.forbidsAlterSystem !== true && ignoresWalReserve !== true;
+export function mayAlterSystem({ privileges, settings }: ServerLook): boolean {
+  return privileges.superuser && settings.forbidsAlterSystem !== true;
 }
 
 /** The logical slots that `max_slot_wal_keep_size` invalidates after a skip past `beyond`, unless WAL is reserved. */
 export function slotsOverLimit(look: ServerLook, beyond: Lsn): readonly string[] {
-  return slotLimits(look).flatMap(({ name, furthest }) => (beyond > furthest ? [name] : []));
+  return namesOver(slotLimits(look, look.settings.maxSlotWalKeepBytes), beyond);
 }
 
-/** The furthest skip that each of them survives. */
-function slotLimits(look: ServerLook): readonly { readonly name: string; readonly furthest: Lsn }[] {
-  const limit = look.settings.maxSlotWalKeepBytes;
+/** The furthest skip that a slot survives. */
+interface SlotLimit {
+  readonly name: string;
+  readonly furthest: Lsn;
+}
+
+function namesOver(limits: readonly SlotLimit[], beyond: Lsn): readonly string[] {
+  return limits.flatMap(({ name, furthest }) => (beyond > furthest ? [name] : []));
+}
+
+/** None if the agent can exempt skipped WAL from `max_slot_wal_keep_size`. */
+function bindingLimits(look: ServerLook): readonly SlotLimit[] {
+  const { walKeepBytes, maxSlotWalKeepBytes } = look.settings;
+  return mayAlterSystem(look) && look.ignoresWalReserve !== true
+    ? []
+    : slotLimits(look, walKeepBytes ?? maxSlotWalKeepBytes);
+}
+
+function slotLimits(look: ServerLook, limit: bigint | null): readonly SlotLimit[] {
   if (limit === null) return [];
   // PostgreSQL compares whole segments, and a skip ends in the one after its target.
   const segment = BigInt(look.settings.walSegmentBytes ?? defaultWalSegmentBytes);
@@ -38,7 +53,7 @@ function slotLimits(look: ServerLook): readonly { readonly name: string; readonl
 
 /** The slots that a skip past `beyond` would cost. Such a skip is not made (S9.12). */
 export function slotsLostBySkip(look: ServerLook, beyond: Lsn): readonly string[] {
-  return canReserveWal(look) ? [] : slotsOverLimit(look, beyond);
+  return namesOver(bindingLimits(look), beyond);
 }
 
 const sparedBytes = 2n ** 30n;
@@ -58,7 +73,7 @@ export function withinFreeSpace(look: ServerLook, beyond: Lsn): Lsn {
 
 /** The furthest skip that neither fills the disk nor costs a slot. */
 export function furthestSkip(look: ServerLook): Lsn {
-  const limits = canReserveWal(look) ? [] : slotLimits(look).map(({ furthest }) => furthest);
+  const limits = bindingLimits(look).map(({ furthest }) => furthest);
   return limits.reduce(minLsn, withinFreeSpace(look, lastLsn));
 }
 

@@ -9,7 +9,7 @@ import { forgetSkip, noteSkip } from '../../../postgres/promotion/skip-window.ts
 import { currentTimeline } from '../../../postgres/sql/skip-segment.ts';
 import { passPositions } from '../../../postgres/wal/pass-positions.ts';
 import { historyOf } from '../../../postgres/wal/timeline-history.ts';
-import { reserveForSkip } from '../../../postgres/wal/wal-reserve.ts';
+import { prepareSkip } from '../../../postgres/wal/wal-reserve.ts';
 import { permanentLogicalSlots, recoveryProgress } from '../sql/promotion.ts';
 import { type Barrier, raiseBarrier, type Standby } from './barrier.ts';
 import { replayBacklog } from './replay-conflicts.ts';
@@ -26,7 +26,8 @@ export interface PromotionSteps extends Standby {
 }
 
 export interface Skipped {
-  readonly beyond: Lsn;
+  /** Null = the skip was omitted. */
+  readonly beyond: Lsn | null;
   /** False = consumers may have read further. */
   readonly isSufficient: boolean;
 }
@@ -50,7 +51,10 @@ export async function promoteBeyond(steps: PromotionSteps, signal: AbortSignal):
   // Before the promotion, so that its checkpoint already has the setting. An extended skip covers a whole margin.
   const bound = target.extension?.bound;
   const from = bound === undefined ? replayed : minLsn(replayed, bound.read - bound.marginBytes);
-  await attempt('raise wal_keep_size', reserveForSkip(connection, from, target.beyond, clock, signal));
+  const obstacle = await attempt(
+    'prepare the WAL skip',
+    prepareSkip(connection, { end: from, beyond: target.beyond, clock, warn: steps.warn }, signal),
+  );
   const barrier = await attempt('block writes', raiseBarrier(steps, withTimeout(signal, stalledMs)));
   const stall = setTimeout(() => void barrier?.lift().catch(() => undefined), stalledMs);
   const onProgress = (): void => void stall.refresh();
@@ -60,10 +64,14 @@ export async function promoteBeyond(steps: PromotionSteps, signal: AbortSignal):
     await untilPrimary(behind, barrier, onProgress, signal);
     const branch = await attempt('find where the new timeline begins', branchPoint(behind, signal));
     const beyond = branch === null ? target.beyond : beyondAtBranch(target, branch);
-    await passPositions(behind.connection, beyond, signal, onProgress);
+    if (obstacle === null) await passPositions(behind.connection, beyond, signal, onProgress);
+    else steps.warn?.(`no WAL is skipped: ${obstacle}`);
     if (barrier?.isUp() === false) steps.warn?.('the write barrier ended before the WAL skip');
     await steps.beforeOpening?.(beyond);
-    return { beyond, isSufficient: branch !== null && isSufficient(target, branch) };
+    return {
+      beyond: obstacle === null ? beyond : null,
+      isSufficient: obstacle === null && branch !== null && isSufficient(target, branch),
+    };
   } finally {
     clearTimeout(stall);
     await barrier?.lift();

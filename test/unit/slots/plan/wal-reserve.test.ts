@@ -91,6 +91,10 @@ test('a skip that would cost a slot is announced, and omitted', () => {
   const privileges = { ...aStandbyLook().privileges, superuser: false };
   expect(outlook(seen('beta', { forbidsAlterSystem: true }))).toEqual([true, null]);
   expect(outlook(seen('beta', {}, { ignoresWalReserve: true }))).toEqual([true, null]);
+  expect(outlook(seen('beta', { walKeepBytes: 10n * limit }, { ignoresWalReserve: true }))).toEqual([
+    false,
+    ceilingAtRest,
+  ]);
   expect(outlook(seen('beta', {}, { privileges }))).toEqual([true, null]);
   expect(outlook(seen('beta', { maxSlotWalKeepBytes: 10n * limit }, { privileges }))).toEqual([false, ceilingAtRest]);
   expect(outlook(seen('beta', {}))).toEqual([false, ceilingAtRest]);
