@@ -1,6 +1,6 @@
 import { sizeText } from '../../base/size.ts';
 import { furthestInKey } from '../../cluster/member-position.ts';
-import type { ClusterKeys } from '../../domain/cluster.ts';
+import type { ClusterKeys, Member } from '../../domain/cluster.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
@@ -16,16 +16,23 @@ export async function confirmIfBehind(
 ): Promise<void> {
   const own = furthestOf(look);
   if (own === null) return;
+  const timelinesAhead = ({ timeline }: Member): number =>
+    look.timelineMayBeStale === true ? 0 : (timeline ?? 0) - look.timeline;
   const [best] = [...members]
     .flatMap(([name, { session, value }]) =>
-      name !== self && session !== null && value?.role === 'replica' && value.timeline === look.timeline
-        ? [{ name, bytes: furthestInKey(value) - own }]
+      name !== self &&
+      session !== null &&
+      value?.role === 'replica' &&
+      value.extras?.systemIdentifier === look.systemIdentifier
+        ? [{ name, later: timelinesAhead(value), bytes: furthestInKey(value) - own }]
         : [],
     )
-    .sort((a, b) => Number(b.bytes - a.bytes));
-  if (best === undefined || best.bytes <= 0n) return;
+    .filter(({ later, bytes }) => later > 0 || (later === 0 && bytes > 0n))
+    .sort((a, b) => b.later - a.later || Number(b.bytes - a.bytes));
+  if (best === undefined) return;
+  const lead = best.later > 0 ? 'is on a later timeline' : `has ${sizeText(best.bytes)} more WAL`;
   terminal.err(
-    `slotkeeper: warning: ${best.name} has ${sizeText(best.bytes)} more WAL than ${self}. Any commits in it will be lost, and ${best.name} will need a rewind`,
+    `slotkeeper: warning: ${best.name} ${lead} than ${self}. Commits that only it has will be lost, and it will need a rewind`,
   );
   if (terminal.confirm !== null && !(await terminal.confirm(`Promote ${self} anyway?`)))
     throw new Error(`${self} was not promoted; slotkeeper status names the best standby`);

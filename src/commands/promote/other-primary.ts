@@ -1,9 +1,12 @@
+import { lookup } from 'node:dns/promises';
+import { networkInterfaces } from 'node:os';
 import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { addressOf } from '../../cluster/members.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import type { UrlAddress } from '../../domain/url.ts';
 import { isInRecovery } from '../../manage/postgres/sql/recovery-state.ts';
 import { connect, NoPasswordError } from '../../postgres/connection/client.ts';
 import { ServerError } from '../../postgres/port.ts';
@@ -27,22 +30,30 @@ export async function refuseRunningUpstream(
   { receiver, settings }: ServerLook,
   { database, credentials }: Login,
   stop: AbortSignal,
-): Promise<string | null> {
+): Promise<UrlAddress | null> {
   const host = receiver?.senderHost ?? settings.upstreamHost;
   const port = receiver?.senderPort ?? settings.upstreamPort;
   if (host === null || port === null) return null;
   const answer = await answerOf({ host, port, database }, credentials, stop);
   if (answer === 'primary')
     throw new Error(`the primary at ${host}:${port} is still running; stop it first, or use --force`);
-  return answer === 'rejects' ? `${host}:${port}` : null;
+  return answer === 'rejects' ? { host, port } : null;
+}
+
+/** A standby's upstream can be the standby itself: the first of several hosts, or a virtual address that has moved here. */
+export async function isOwnAddress({ host, port }: UrlAddress, ownPort: number): Promise<boolean> {
+  if (port !== ownPort) return false;
+  const own = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+  const found = await lookup(host, { all: true }).catch(() => []);
+  return found.some(({ address }) => own.some((each) => each.address === address));
 }
 
 /** Throws unless the keys show that an upstream that rejects the login is a standby. */
-export function refuseUnknownUpstream(address: string, keys: ClusterKeys | null, self: string): void {
+export function refuseUnknownUpstream({ host, port }: UrlAddress, keys: ClusterKeys | null, self: string): void {
   const upstream = keys?.members.get(self)?.value?.extras?.upstream ?? '';
   if (reportedRole(keys?.members.get(upstream)) === 'replica') return;
   throw new Error(
-    `the server at ${address} is still running and rejects the login, so it may be the primary; stop it first, or use --force`,
+    `the server at ${host}:${port} is still running and rejects the login, so it may be the primary; stop it first, or use --force`,
   );
 }
 

@@ -29,7 +29,13 @@ import { programVersion } from '../version.ts';
 import { announcePromotion } from './announce.ts';
 import { confirmIfBehind } from './better-standby.ts';
 import { releaseCaller } from './holder.ts';
-import { keysOrWarning, refuseOtherPrimary, refuseRunningUpstream, refuseUnknownUpstream } from './other-primary.ts';
+import {
+  isOwnAddress,
+  keysOrWarning,
+  refuseOtherPrimary,
+  refuseRunningUpstream,
+  refuseUnknownUpstream,
+} from './other-primary.ts';
 import { skipTarget } from './skip-target.ts';
 
 interface Options extends AgentFileOptions {
@@ -42,6 +48,8 @@ const pollMs = 10;
 const connectMs = 5_000;
 /** How long `--prepare` keeps the barrier up for a promotion that does not come. */
 const requestWithinMs = 5_000;
+
+const deferredMs = 30_000;
 
 const nextSteps =
   'Next, point primary_conninfo of the other standbys to this server, and run slotkeeper slots --history.';
@@ -75,7 +83,8 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       if (foreign !== null)
         throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
       if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
-      if (rejecting !== null) refuseUnknownUpstream(rejecting, keys, name);
+      if (rejecting !== null && !(await isOwnAddress(rejecting, postgresql.address.port)))
+        refuseUnknownUpstream(rejecting, keys, name);
       if (keys !== null) await confirmIfBehind(keys, name, look, terminal);
     }
     for (const obstacle of look.promotionObstacles ?? []) {
@@ -122,7 +131,9 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     };
     const steps = { directory, clock, connection, target, request, beforeOpening, hasPatroni: options.prepare, warn };
     const { beyond, isSufficient } = await withoutReplayConflicts(watched, () => promoteBeyond(steps, stop));
-    terminal.out(`Promoted ${name} and skipped its WAL past ${formatLsn(beyond)}.`);
+    terminal.out(
+      `Promoted ${name} ${beyond === null ? 'without a WAL skip' : `and skipped its WAL past ${formatLsn(beyond)}`}.`,
+    );
     const commits = (await server.look(stop).catch(() => null))?.skipWindow?.commits;
     if (!isSufficient || (commits ?? 'none') !== 'none')
       warn('consumers that were ahead may miss changes; see slotkeeper slots --history');
@@ -138,12 +149,13 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
 function deferrableStop(terminal: Terminal): { readonly stop: AbortSignal; readonly deferSignals: () => void } {
   const stop = new AbortController();
   let isDeferred = false;
-  const onSignal = (): void =>
-    isDeferred
-      ? terminal.err(
-          'The promotion has begun, and is being completed. If you interrupt it again, consumers may miss changes.',
-        )
-      : stop.abort(terminal.stop.reason);
+  const onSignal = (): void => {
+    if (!isDeferred) return stop.abort(terminal.stop.reason);
+    terminal.err(
+      `The promotion has begun, and is being completed for up to ${deferredMs / 1_000} s. If you interrupt it again, consumers may miss changes.`,
+    );
+    setTimeout(() => stop.abort(terminal.stop.reason), deferredMs).unref();
+  };
   if (terminal.stop.aborted) onSignal();
   terminal.stop.addEventListener('abort', onSignal, { once: true });
   const deferSignals = (): void => {

@@ -40,7 +40,7 @@ export async function restartingUnitOf(pid: number, proc = '/proc', systemctl = 
   const groups = await readFile(join(proc, String(pid), 'cgroup'), 'utf8').catch(() => '');
   const unit = serviceIn(groups);
   if (unit === null || (await propertyOf(unit, 'MainPID', systemctl)) !== String(pid)) return null;
-  return ['no', ''].includes(await propertyOf(unit, 'Restart', systemctl)) ? null : unit;
+  return ['always', 'on-success', 'on-failure'].includes(await propertyOf(unit, 'Restart', systemctl)) ? unit : null;
 }
 
 const pollMs = 50;

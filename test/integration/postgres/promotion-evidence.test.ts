@@ -438,6 +438,22 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
     await lookAt(standby, (look) => look.ignoresWalReserve === true);
   });
 
+  test('a skip that would cost a slot is omitted if the reserve cannot be written', async () => {
+    const file = join(primary.dataDir, 'postgresql.auto.conf');
+    await primary.query(`select pg_create_logical_replication_slot('near', 'pgoutput')`);
+    await primary.alterSystem({ max_slot_wal_keep_size: '64MB', wal_keep_size: '0' });
+    await chmod(file, 0);
+    const adapter = localServer(primary);
+    onTestFinished(async () => {
+      await adapter.close();
+      await chmod(file, 0o600);
+    });
+    const end = (await adapter.look(never)).currentLsn!;
+    await expect(adapter.passPositions(end + 2n ** 27n, never)).rejects.toThrow('the WAL skip would invalidate slot');
+    await adapter.passPositions(end + 2n ** 24n, never);
+    expect((await adapter.look(never)).currentLsn).toBeGreaterThan(end);
+  });
+
   test("a catalog of a slot's database that the server cannot open is an obstacle", async () => {
     const [catalog] = await primary.query<{ path: string }>(
       `select pg_relation_filepath('pg_publication_rel') as path`,
@@ -455,7 +471,7 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       signalProcess((await primary.postmasterPid())!, 'SIGTERM');
       const answer = () =>
         refuseRunningUpstream(look, { database: 'postgres', credentials: superuser }, never).catch(() => 'admitted');
-      await expect.poll(answer, { timeout: 20_000 }).toBe(`127.0.0.1:${primary.port}`);
+      await expect.poll(answer, { timeout: 20_000 }).toEqual({ host: '127.0.0.1', port: primary.port });
     });
   });
 });

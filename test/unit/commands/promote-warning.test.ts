@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { confirmIfBehind } from '../../../src/commands/promote/better-standby.ts';
-import { keysOrWarning, refuseUnknownUpstream } from '../../../src/commands/promote/other-primary.ts';
+import { isOwnAddress, keysOrWarning, refuseUnknownUpstream } from '../../../src/commands/promote/other-primary.ts';
 import { ConsulError } from '../../../src/consul/port.ts';
 import { aKey, aMember, aStandbyLook, sessionOf, someKeys } from '../../support/turns.ts';
 
@@ -22,8 +22,14 @@ function keysWith(gamma: Parameters<typeof aMember>[1], upstream = 'alpha') {
 
 test('an upstream that rejects the login counts as a primary, unless its agent reports a standby', () => {
   for (const keys of [null, keysWith({}), keysWith({}, 'absent')])
-    expect(() => refuseUnknownUpstream('db:5432', keys, 'beta')).toThrow('db:5432 is still running');
-  expect(() => refuseUnknownUpstream('db:5432', keysWith({}, 'gamma'), 'beta')).not.toThrow();
+    expect(() => refuseUnknownUpstream({ host: 'db', port: 5432 }, keys, 'beta')).toThrow('db:5432 is still running');
+  expect(() => refuseUnknownUpstream({ host: 'db', port: 5432 }, keysWith({}, 'gamma'), 'beta')).not.toThrow();
+});
+
+test('an upstream is the standby itself only with its port and one of its addresses', async () => {
+  expect(await isOwnAddress({ host: '127.0.0.1', port: 5432 }, 5432)).toBe(true);
+  expect(await isOwnAddress({ host: '127.0.0.1', port: 5433 }, 5432)).toBe(false);
+  expect(await isOwnAddress({ host: '198.51.100.77', port: 5432 }, 5432)).toBe(false);
 });
 
 describe('promote on a standby that has less WAL than another', () => {
@@ -42,9 +48,15 @@ describe('promote on a standby that has less WAL than another', () => {
     await expect(confirmIfBehind(at(0x5800n), 'beta', look, terminal)).rejects.toThrow('beta was not promoted');
   });
 
-  test('ignores an equal position, and another timeline', async () => {
+  test('warns of a later timeline at any position', async () => {
     const err = vi.fn();
-    for (const keys of [at(0x5000n), at(0x5800n, 9)]) await confirmIfBehind(keys, 'beta', look, { err, confirm: null });
+    await confirmIfBehind(at(0x4000n, 9), 'beta', look, { err, confirm: null });
+    expect(err.mock.calls).toEqual([[expect.stringContaining('gamma is on a later timeline than beta')]]);
+  });
+
+  test('ignores an equal position, and an earlier timeline', async () => {
+    const err = vi.fn();
+    for (const keys of [at(0x5000n), at(0x5800n, 0)]) await confirmIfBehind(keys, 'beta', look, { err, confirm: null });
     expect(err).not.toHaveBeenCalled();
   });
 });

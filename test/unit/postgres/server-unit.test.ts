@@ -60,6 +60,7 @@ test('a unit of another name counts only if the postmaster is its main process',
 test.each([
   ['on-failure', 42, 'ledger.service'],
   ['no', 42, null],
+  ['on-abort', 42, null],
   ['always', 7, null],
 ])(
   'with Restart=%s and the main process %i, the unit that would start the server again is %s',
