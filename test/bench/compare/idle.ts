@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Sandbox } from '../../sandbox/processes.ts';
-import { createSlots, startPair, untilSynchronous } from '../scale-pair.ts';
+import { startPair, untilSynchronous } from '../scale-pair.ts';
 import { measureUsage } from '../scale-usage.ts';
 import { untilCopied } from '../usable-copies.ts';
 import type { Contender } from './contenders.ts';
@@ -22,9 +22,8 @@ export async function measureIdle(
     maxReplicationSlots: 20,
     prepare: () => Promise.resolve(),
   });
-  const slots = [['idle', 'postgres']] as const;
-  await createSlots(pair, slots);
-  await pair.protect(slots);
+  // The agent creates it, because the default mode copies an older slot only after its consumer has advanced.
+  await pair.addSlot('idle', 'postgres');
   const lateAtMs = performance.now() + lateMinutes * 60_000;
   if (!(await untilCopied(pair, ['idle'], longTimeoutSeconds * 1_000, 250)))
     throw new Error(`the standby lacked the slot after ${longTimeoutSeconds} s`);
