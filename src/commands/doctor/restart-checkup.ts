@@ -31,7 +31,6 @@ export async function restartFindings({ name, ha, managed, postgresql }: AgentCo
     const groups = await readFile(`/proc/${postmaster.pid}/cgroup`, 'utf8').catch(() => '');
     if (control.kind === 'pg_ctl')
       return ha === 'observe' && serviceIn(groups) === agentUnit ? [inAgentUnit(name)] : unitFindings(name, dataDir);
-    if (control.kind !== 'commands') return [];
     // Debian has no pg_ctl on the PATH.
     const binDir = postgresql.binDir ?? (await readlink(`/proc/${postmaster.pid}/exe`).then(dirname, () => null));
     return strayFindings(name, control.stop, groups, { dataDir, binDir });

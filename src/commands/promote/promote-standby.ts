@@ -150,7 +150,10 @@ function deferrableStop(terminal: Terminal): { readonly stop: AbortSignal; reado
   const stop = new AbortController();
   let isDeferred = false;
   const onSignal = (): void => {
-    if (!isDeferred) return stop.abort(terminal.stop.reason);
+    if (!isDeferred) {
+      stop.abort(terminal.stop.reason);
+      return;
+    }
     terminal.err(
       `The promotion has begun, and is being completed for up to ${deferredMs / 1_000} s. If you interrupt it again, consumers may miss changes.`,
     );
