@@ -44,7 +44,7 @@ export const configSteps = named({
         text: `slotkeeper edit-config --set failover_slots.restart=allow${isDroppedByPatroni ? shell` --set ${ignoreLogical}`.text : ''}`,
       },
       anywhere,
-      `${restartRisk}; without postgresql.commands, a server that systemd started then runs outside its unit`,
+      `${restartRisk}. Without postgresql.commands, a server that systemd started then runs outside its unit`,
     ),
   ignoreLogicalSlots: () => run(editConfig([shell`${ignoreLogical}`]), anywhere),
   stopIgnoringSlots: (changes: readonly string[] = ['ignore_slots-={type: logical}']) =>

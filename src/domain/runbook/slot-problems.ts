@@ -131,7 +131,7 @@ export const slotProblems = {
       disk: ['If the disk is too full', 'free disk space for pg_wal'],
       limit: [
         'Otherwise',
-        'raise max_slot_wal_keep_size, let the consumer catch up, or let the agent raise wal_keep_size: it needs ALTER SYSTEM as a superuser, no such option on the command line of the server, and no error in pg_file_settings',
+        'raise max_slot_wal_keep_size, let the consumer catch up, or let the agent raise wal_keep_size. That needs ALTER SYSTEM as a superuser, no such option on the command line of the server, and no error in pg_file_settings',
       ],
     },
     over: 'The warning disappears from `slotkeeper status`.',
