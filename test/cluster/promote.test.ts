@@ -187,11 +187,13 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
         what: 'the barrier',
         timeoutMs,
       });
-      command.kill('SIGINT');
-      await expect.poll(() => printed, { timeout: timeoutMs }).toContain('is being completed');
-      expect(await isSuspended('delta')).toBe(true);
-      if (withGuard && command.pid !== undefined)
-        for (const { pid } of childrenOf({ pid: command.pid })) signalProcess(pid, 'SIGKILL');
+      // Only the first time does the file prove that this command has made its request.
+      if (withGuard) {
+        command.kill('SIGINT');
+        await expect.poll(() => printed, { timeout: timeoutMs }).toContain('is being completed');
+        expect(await isSuspended('delta')).toBe(true);
+        for (const { pid } of childrenOf({ pid: command.pid! })) signalProcess(pid, 'SIGKILL');
+      }
       command.kill('SIGKILL');
       await ended;
       await untilResumed('delta');
