@@ -6,7 +6,7 @@ import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import type { State } from './state.ts';
 
 /** Above an idle consumer's backlog, and below that backlog with a WAL skip. */
-const slotLimit = { max_slot_wal_keep_size: '96MB' };
+const slotLimit = { max_slot_wal_keep_size: '64MB' };
 
 async function restart(server: PostgresServer, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<void> {
   await server.stop();
