@@ -18,7 +18,7 @@ export function splitIn(keys: ClusterKeys): Split | null {
   return primaries.length < 2 ? null : { primaries, fix: whichToStop(keys, primaries) };
 }
 
-/** The only primary, if it has outrun a leader whose key has not expired yet; null otherwise. */
+/** The member that has been promoted while the former primary still holds the leader key; null = none. */
 export function promotedIn(keys: ClusterKeys): string | null {
   const [leader, primaries] = [leaderName(keys), primariesIn(keys)];
   if (leader === null || primaries.length < 2 || !primaries.includes(leader)) return null;

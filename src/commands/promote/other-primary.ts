@@ -20,8 +20,8 @@ export interface Login {
 
 const askMs = 1_000;
 /**
- * The login is rejected, no connection is free, the database is absent or closed to the role, or the server is starting or stopping. In
- * a smart shutdown, open sessions go on writing.
+ * The SQLSTATEs with which a running server rejects a connection. They include 57P03, because existing sessions can still commit
+ * during a smart shutdown.
  */
 const rejections = /^(28|53|3D|42501|57P03)/;
 

@@ -48,7 +48,7 @@ const pollMs = 10;
 const connectMs = 5_000;
 /** How long `--prepare` keeps the barrier up for a promotion that does not come. */
 const requestWithinMs = 5_000;
-
+/** How long a signal is deferred once the promotion has been requested. */
 const deferredMs = 30_000;
 
 const nextSteps =
