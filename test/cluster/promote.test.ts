@@ -4,6 +4,10 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { refuseRunningUpstream } from '../../src/commands/promote/other-primary.ts';
+import { promoteStandby } from '../../src/commands/promote/promote-standby.ts';
+import { processTerminal } from '../../src/commands/terminal/terminal.ts';
+import type { ServerLook } from '../../src/domain/server.ts';
 import { childrenOf, usageOf } from '../../src/process/process-table.ts';
 import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
 import { signalProcess } from '../sandbox/system.ts';
@@ -119,6 +123,14 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     expect(await member('beta').server.isInRecovery()).toBe(true);
   });
 
+  test('refuses a second primary although its own TLS settings prevent the login', async () => {
+    const { host, port } = member('alpha').server;
+    const look = { receiver: null, settings: { upstreamHost: host, upstreamPort: port } } as ServerLook;
+    const ssl = { mode: 'verify-full', rootCert: null, cert: null, key: null } as const;
+    const login = { database: 'postgres', credentials: { user: 'postgres', password: null, passfile: null, ssl } };
+    await expect(refuseRunningUpstream(look, login, new AbortController().signal)).rejects.toThrow(/is still running/);
+  });
+
   test('--prepare reopens a standby that nobody promotes', async () => {
     await slotkeeper(member('beta'), 'promote', '--prepare');
     expect(await isSuspended('beta')).toBe(true);
@@ -127,6 +139,11 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
   });
 
   test('skips before the first write, and no member loses the slot to its limit', async () => {
+    const [alpha, delta] = [member('alpha').server, member('delta').server];
+    await delta.alterSystem({ primary_conninfo: '' });
+    await expect.poll(() => delta.query('select from pg_stat_wal_receiver'), { timeout: timeoutMs }).toEqual([]);
+    await alpha.query('create table only_elsewhere as select generate_series(1, 1000)');
+    await member('beta').server.untilReplayed(alpha);
     const ceiling = await lose('alpha');
     const advice = await untilPrinted('status', /alpha: missing: .* last seen \d{4}-/);
     expect(advice).toMatch(
@@ -136,7 +153,21 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     await restartWithTarget('delta', 'FF/0');
     await expect(slotkeeper(member('delta'), 'promote')).rejects.toThrow(/was not promoted: .*recovery_target_lsn/);
     await restartWithTarget('delta', null);
-    const [at, printed] = await Promise.all([firstWrite('beta'), slotkeeper(member('beta'), 'promote')]);
+    // Beta is promoted while the command on delta, which is behind, waits for an answer.
+    let [at, printed] = [0n, ''];
+    const confirm = async (): Promise<boolean> => {
+      [at, printed] = await Promise.all([firstWrite('beta'), slotkeeper(member('beta'), 'promote')]);
+      return true;
+    };
+    const options = {
+      configFile: member('delta').agent.configFile,
+      ha: null,
+      beyond: null,
+      force: false,
+      prepare: false,
+    };
+    const terminal = { ...processTerminal(process, new AbortController().signal), err: () => undefined, confirm };
+    await expect(promoteStandby(options, terminal)).rejects.toThrow(/beta is still running as a primary/);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');
     expect(printed).toContain('point primary_conninfo of the other standbys');

@@ -6,16 +6,16 @@ import type { Terminal } from '../terminal/terminal.ts';
 
 /**
  * Asks before a promotion that would discard WAL that another standby has, and throws if the answer is no. Without a terminal it only
- * warns, because a failover tool has made its choice, and a refusal would leave the cluster without a primary.
+ * warns, because a failover tool has made its choice, and a refusal would leave the cluster without a primary. Resolves to whether it asked.
  */
 export async function confirmIfBehind(
   { members }: ClusterKeys,
   self: string,
   look: ServerLook,
   terminal: Pick<Terminal, 'confirm' | 'err'>,
-): Promise<void> {
+): Promise<boolean> {
   const own = furthestOf(look);
-  if (own === null) return;
+  if (own === null) return false;
   const timelinesAhead = ({ timeline }: Member): number =>
     look.timelineMayBeStale === true ? 0 : (timeline ?? 0) - look.timeline;
   const [best] = [...members]
@@ -29,11 +29,12 @@ export async function confirmIfBehind(
     )
     .filter(({ later, bytes }) => later > 0 || (later === 0 && bytes > 0n))
     .sort((a, b) => b.later - a.later || Number(b.bytes - a.bytes));
-  if (best === undefined) return;
+  if (best === undefined) return false;
   const lead = best.later > 0 ? 'is on a later timeline' : `has ${sizeText(best.bytes)} more WAL`;
   terminal.err(
     `slotkeeper: warning: ${best.name} ${lead} than ${self}. Commits that only it has will be lost, and it will need a rewind`,
   );
-  if (terminal.confirm !== null && !(await terminal.confirm(`Promote ${self} anyway?`)))
-    throw new Error(`${self} was not promoted; slotkeeper status names the best standby`);
+  if (terminal.confirm === null) return false;
+  if (await terminal.confirm(`Promote ${self} anyway?`)) return true;
+  throw new Error(`${self} was not promoted; slotkeeper status names the best standby`);
 }

@@ -42,6 +42,8 @@ interface Options extends AgentFileOptions {
   readonly beyond: Lsn | null;
   readonly force: boolean;
   readonly prepare: boolean;
+  /** Whether the operator has agreed to promote a standby that is behind. */
+  readonly isConfirmed?: true;
 }
 
 const pollMs = 10;
@@ -85,7 +87,11 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
       if (rejecting !== null && !(await isOwnAddress(rejecting, postgresql.address.port)))
         refuseUnknownUpstream(rejecting, keys, name);
-      if (keys !== null) await confirmIfBehind(keys, name, look, terminal);
+      if (keys !== null && options.isConfirmed !== true && (await confirmIfBehind(keys, name, look, terminal))) {
+        // Another standby may have been promoted while the question was open, so everything is read and checked again.
+        await promoteStandby({ ...options, isConfirmed: true }, terminal);
+        return;
+      }
     }
     for (const obstacle of look.promotionObstacles ?? []) {
       if (endsServer(obstacle) && !options.force && !options.prepare)
