@@ -32,6 +32,7 @@ import {
 import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './handover.ts';
 import { interruptionAfter } from './interruption.ts';
 import { memberStreamsAfter } from './member-streams.ts';
+import { hasLeaderRecord } from './no-record.ts';
 import { ownAfterPublish } from './own-lease.ts';
 import { quorumAfter } from './quorum-proof.ts';
 import { followingRunAfter, starvingAfter, streamlessAfter } from './receives-no-wal.ts';
@@ -378,10 +379,11 @@ function afterClocks(before: View, view: View): Pick<LeadMemory, 'clockJump' | '
 function deposedAfter(before: View, view: View): LeadMemory['deposed'] {
   const { deposed } = view.memory.lead;
   const { agreement } = before.memory.lead.failsafe;
-  // The restore removed the session, so there is no lock delay. This member may take the key again while the lease would have
-  // lasted.
+  // A restore or a new Consul has removed the session, so there is no lock delay. This member may take the key again while the
+  // lease would have lasted.
   const isRestored = view.memory.restored !== null && view.memory.restored.atMs !== before.memory.restored?.atMs;
-  if (isRestored && deposed?.why === 'session') return { ...deposed, why: 'key' };
+  if (deposed?.why === 'session' && (isRestored || (hasLeaderRecord(before) && !hasLeaderRecord(view))))
+    return { ...deposed, why: 'key' };
   const term = heldTerm(before) ?? agreement?.term ?? null;
   if (term === null || term === deposed?.term) return deposed;
   const deadlineMs = leadDeadlineMs(before, term);
