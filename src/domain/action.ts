@@ -198,9 +198,12 @@ export interface ActionKinds {
   bootstrap: { fields: { session: string; plan: ServerPlan }; result: null };
   /**
    * Copies `source`, or uses `methods` (replica methods; empty = those of the agent's file). No server runs afterwards.
-   * `isAskedFor`: by `reinit`.
+   * `isAskedFor`: by `reinit`. `config`: the cluster configuration to save with the copy.
    */
-  clone: { fields: { source: DataSource; url: string; methods: readonly string[]; isAskedFor?: true }; result: null };
+  clone: {
+    fields: { source: DataSource; url: string; methods: readonly string[]; isAskedFor?: true; config?: string };
+    result: null;
+  };
   /** Restores the data from a backup, with the replica methods that need no running server. No server runs afterwards. */
   restore_data: { fields: object; result: null };
   /** Puts slots into data that was never started. The first start reads them, so they need no restart. */

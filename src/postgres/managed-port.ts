@@ -33,6 +33,7 @@ export interface ManagedServer {
    * Copies the data of `source` into an empty directory, by the first configured replica method that succeeds. The
    * result is ready to start as a standby of `source`. `url` is the connection URL in the member key of `source`.
    * `isAskedFor`: by an operator, so WAL and tablespaces that have outlived this member's former data are deleted.
+   * `config`: the cluster configuration, which is saved before the copy counts as finished.
    */
   clone(
     source: DataSource,
@@ -40,6 +41,7 @@ export interface ManagedServer {
     signal: AbortSignal,
     methods?: readonly string[],
     isAskedFor?: boolean,
+    config?: string,
   ): Promise<void>;
   /** As `clone`, but from a backup: by the first replica method that succeeds and needs no running server. */
   restore(signal: AbortSignal): Promise<void>;

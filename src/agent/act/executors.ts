@@ -299,8 +299,8 @@ export function createExecutors({
         transact([{ verb: 'check-session', key: keys.initialize, session }], keys.initialize, signal);
       return done(owned().bootstrap(plan, mayOpen, signal));
     },
-    clone: ({ source, url, methods, isAskedFor }, signal) =>
-      done(owned().clone(source, url, signal, methods, isAskedFor)),
+    clone: ({ source, url, methods, isAskedFor, config }, signal) =>
+      done(owned().clone(source, url, signal, methods, isAskedFor, config)),
     restore_data: (_action, signal) => done(owned().restore(signal)),
     bring_slots: ({ request }, signal) => owned().bringSlots(request, signal),
     end_copy: () => {

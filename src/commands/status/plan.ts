@@ -50,6 +50,8 @@ function withoutSecrets(action: Action): object {
   if ('plan' in action) return { ...action, plan: redactSettings(action.plan) };
   if (action.kind === 'save_config' || action.kind === 'publish_config')
     return { ...action, text: configWithoutSecrets(action.text) };
+  if (action.kind === 'clone' && action.config !== undefined)
+    return { ...action, config: configWithoutSecrets(action.config) };
   if (action.kind !== 'write_back') return action;
   const values = action.values.map((it) =>
     it.name === 'config' ? { ...it, value: configWithoutSecrets(it.value) } : it,

@@ -7,6 +7,7 @@ import { act, hold, type Intent } from '../../turn/intent.ts';
 import { holdsLeader, sessionId } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { commandsOf } from '../view/commands.ts';
+import { configToSave } from './saved-config.ts';
 import { cloneSource, remoteSource } from './source.ts';
 import { beingBootstrapped } from './unused-bootstrap.ts';
 import { isInitializing, isRunning } from './upstream.ts';
@@ -120,5 +121,6 @@ function planClone(view: View): readonly Intent[] {
   const source = cloneSource(view);
   if (source === null) return [hold('server', { code: 'leader_server_awaited' })];
   const asked = view.memory.requests.reinitialize === null ? {} : { isAskedFor: true as const };
-  return [act({ kind: 'clone', ...source, methods: [], ...asked })];
+  const config = configToSave(view);
+  return [act({ kind: 'clone', ...source, methods: [], ...asked, ...(config === null ? {} : { config }) })];
 }

@@ -32,13 +32,18 @@ export function acknowledgedPause(view: View): boolean {
 
 /** The text to save; null = it is saved, or cannot be saved on this member now. */
 function unsavedConfig(view: View): string | null {
-  const { keys } = view.consul;
   const { savedConfig } = view.memory.lead.data;
+  if (freshLook(view.local) === null || refusalOf(view) !== null) return null;
+  const text = configToSave(view);
+  return savedConfig === null || savedConfig.text === text ? null : text;
+}
+
+/** The configuration in force, as it is saved; null = it is not known. */
+export function configToSave(view: View): string | null {
+  const { keys } = view.consul;
   const document = view.configText ?? (isCurrentIn(keys, view.config) ? (keys?.configText ?? null) : null);
   // Before the keys are read, the saved slot keys are all that is known of them.
-  const text = document === null || view.savedSlotKeys !== undefined ? null : savedTextOf(document, keys);
-  if (freshLook(view.local) === null || refusalOf(view) !== null) return null;
-  return savedConfig === null || savedConfig.text === text ? null : text;
+  return document === null || view.savedSlotKeys !== undefined ? null : savedTextOf(document, keys);
 }
 
 /**

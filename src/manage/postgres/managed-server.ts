@@ -116,9 +116,9 @@ export function createManagedServer(
         bootstrapServer({ ...work, measureBy }, plan, mayOpen, limited),
       );
     },
-    clone: (source, url, signal, names = [], isAskedFor = false) =>
+    clone: (source, url, signal, names = [], isAskedFor = false, config) =>
       copying('copy the data', signal, async (work, limited) =>
-        cloneData(work, await checkedSource(work, source, limited), url, { names, isAskedFor }, limited),
+        cloneData(work, await checkedSource(work, source, limited), url, { names, isAskedFor, config }, limited),
       ),
     restore: (signal) => copying('restore the data', signal, restoreData),
     bringSlots: (request, signal) =>

@@ -77,11 +77,12 @@ describe.each(oneInCi('last', await completePostgres()))('a managed server, Post
   }
 
   test('is copied and follows', async () => {
-    await two.server.clone(upstreamOf(one), one.url, never);
+    const configText = '{"ttl":40}';
+    await two.server.clone(upstreamOf(one), one.url, never, [], false, configText);
     await expectMeasured(two);
     const disk = await two.server.inspect(never);
     expect(disk).toMatchObject({ kind: 'cluster', isStandby: true, term: null });
-    expect(await two.server.recall(never)).toEqual({ term: null, isUnled: false, ledUnder: null, configText: null });
+    expect(await two.server.recall(never)).toEqual({ term: null, isUnled: false, ledUnder: null, configText });
     await expect(two.server.saveConfig('{}', never)).rejects.toThrow(/no server is running there/);
     await two.server.start(two.plan(one), null, never);
     await has(two, [1]);

@@ -1,5 +1,6 @@
 // An empty Consul is not permission to lead (L2.3), and one command ends a wait (L2.11).
 
+import { simKeys } from '../sim-agent.ts';
 import {
   boot,
   killCandidate,
@@ -12,7 +13,7 @@ import {
 import type { LeadScene, SceneEnd } from './lead-scenes.ts';
 import type { LeadWorld } from './lead-world.ts';
 import { callOperator, type Operator } from './operator.ts';
-import { leaderOf, othersThan } from './scene-moves.ts';
+import { leaderOf, once, othersThan } from './scene-moves.ts';
 
 const strict: LeadScene['config'] = { synchronousMode: 'strict', synchronousNodeCount: 1, promotionGuard: 'off' };
 
@@ -85,6 +86,49 @@ export const rescueScenes = {
     replaceConsul(world, 15_000);
     return 15_000;
   }),
+  /** The leader may first find its session gone, or its keys. */
+  emptyConsulWithinLease: {
+    config: { ttl: 30 },
+    hasSlots: false,
+    lastsMs: 60_000,
+    happens: (world, random) => world.time.in(random.int(0, 5_000), () => replaceConsul(world, random.int(100, 2_000))),
+    endsWith: (world) => {
+      const { host } = leaderOf(world)!;
+      const { epoch } = host;
+      return () => (leaderOf(world)?.host === host && host.epoch === epoch ? null : 'the primary was stopped');
+    },
+  },
+  /** Its agent has never seen its server run. */
+  newCopyOutlivesLeaderAndConsul: {
+    config: { ttl: 30, synchronousMode: 'off' },
+    hasSlots: false,
+    memberCount: 2,
+    lastsMs: 200_000,
+    happens: (world) => {
+      const leader = leaderOf(world)!;
+      const copy = othersThan(world, leader)[0]!;
+      world.killHost(copy);
+      copy.host.removeData();
+      world.startAgent(copy);
+      once(
+        world,
+        () => copy.host.directory === 'cluster',
+        () => {
+          world.killHost(copy);
+          world.time.in(leaderLostWithConsul(world), () => {
+            world.startAgent(copy);
+            callOperator(world, 70_000);
+          });
+        },
+      );
+    },
+    endsWith: (world) => {
+      const config = (): string | null | undefined =>
+        world.consul.state.list(simKeys.config).entries.find(({ key }) => key === simKeys.config)?.value;
+      const before = config();
+      return () => (leaderOf(world) !== null && config() === before ? null : `the configuration is ${config()}`);
+    },
+  },
   asynchronousLeaderLostWithConsul: scene({ synchronousMode: 'off' }, 110_000, 1, leaderLostWithConsul),
   synchronousLeaderLostWithConsul: scene({ synchronousMode: 'on' }, 110_000, 1, leaderLostWithConsul),
   strictLeaderLostWithConsul: scene(strict, 110_000, 1, leaderLostWithConsul),

@@ -148,12 +148,13 @@ export function simManaged({ time, random, cluster, host, process, newSystemIden
     copyObstacle: () => Promise.resolve(null),
     archiveWal: () => Promise.resolve(),
     endCopy: () => undefined,
-    clone: async (source, _url, signal) => {
+    clone: async (source, _url, signal, _methods, _isAskedFor, config) => {
       if (host.directory !== 'empty') throw broken('pg_basebackup: directory is not empty');
       sourceOf(source);
       host.directory = 'clone';
       await passed(signal, host.faults.cloneMs * (0.2 + 0.8 * random.next()), () => sourceOf(source));
       host.copyOf(sourceOf(source));
+      host.savedConfig = config ?? null;
       host.counted('copies of a server');
       await process.turn();
       host.directory = 'cluster';

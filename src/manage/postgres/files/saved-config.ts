@@ -7,8 +7,8 @@ import { ServerError } from '../../../postgres/port.ts';
 
 /**
  * The last known cluster configuration, in case Consul loses it; null = there is none. The file and its format are
- * Patroni's, so that a cluster that comes from Patroni keeps its configuration. A rewind or a fresh copy keeps this
- * member's own file, because the source may belong to another cluster.
+ * Patroni's, so that a cluster that comes from Patroni keeps its configuration. A rewind or a fresh copy never keeps
+ * the source's file, because the source may belong to another cluster.
  */
 export async function readSavedConfig({ root }: DataDirectory): Promise<string | null> {
   try {
@@ -23,6 +23,10 @@ export async function readSavedConfig({ root }: DataDirectory): Promise<string |
 export async function writeSavedConfig(directory: DataDirectory, text: string): Promise<void> {
   if ((await postmasterPid(directory)) === null)
     throw new ServerError('save the cluster configuration: no server is running there', 'not_running', null);
-  if ((await readSavedConfig(directory)) === text) return;
+  if ((await readSavedConfig(directory)) !== text) await saveConfigInCopy(directory, text);
+}
+
+/** A copy can be promoted before its agent has seen it run, and would then replace a lost configuration with the defaults. */
+export async function saveConfigInCopy(directory: DataDirectory, text: string): Promise<void> {
   await replaceFile(join(directory.root, storedFiles.savedConfig.name), text, await ownershipOf(directory));
 }

@@ -33,6 +33,7 @@ import {
 import { withEmptyDirectories } from '../data/staging.ts';
 import { syncData } from '../data/sync-data.ts';
 import { asUnfinished, endLeftProgram } from '../data/unfinished.ts';
+import { saveConfigInCopy } from '../files/saved-config.ts';
 import { clearData, expectEmpty, giveUpAside, makeDataDirectory, withoutDirectory } from './empty-directory.ts';
 import { destinationsOf, layoutOptions, volumesAt } from './layout-options.ts';
 import { clearLeftovers, mountedWal, type Replacement } from './leftovers.ts';
@@ -46,7 +47,11 @@ export async function cloneData(
   work: ManagedContext,
   source: DataSource,
   url: string,
-  { names, isAskedFor }: { readonly names: readonly string[]; readonly isAskedFor: boolean },
+  {
+    names,
+    isAskedFor,
+    config,
+  }: { readonly names: readonly string[]; readonly isAskedFor: boolean; readonly config?: string | undefined },
   signal: AbortSignal,
 ): Promise<void> {
   const { settings } = work;
@@ -59,6 +64,7 @@ export async function cloneData(
     { connstring, address, systemIdentifier: source.expected?.systemIdentifier, isAskedFor },
     `copy the data of ${source.member}`,
     signal,
+    config,
   );
 }
 
@@ -80,6 +86,7 @@ async function copyByFirst(
   source: Pick<Copying, 'connstring' | 'address' | keyof Replacement>,
   what: string,
   signal: AbortSignal,
+  config?: string,
 ): Promise<void> {
   const { place, user, settings } = work;
   await endLeftProgram(place, settings.clock);
@@ -105,6 +112,7 @@ async function copyByFirst(
         await copyBy(work, method, { ...source, layout, wasMissing, pidFile }, signal);
         await removeOwnFiles(work);
         if (layout !== null) await restoreLayout(work, layout);
+        if (config !== undefined) await saveConfigInCopy(place.directory, config);
         await signalStandby(place.directory, await majorOf(work));
         return;
       } catch (error) {

@@ -1,8 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { configProblems } from '../../../../src/agent/plan/config-problems.ts';
 import { plan } from '../../../../src/agent/plan/plan.ts';
 import { withConfigInForce } from '../../../../src/agent/view/last-good-config.ts';
 import type { Action } from '../../../../src/domain/action.ts';
 import type { DynamicConfig } from '../../../../src/domain/config.ts';
+import { hints } from '../../../../src/domain/runbook/problems.ts';
 import { isPaused } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aManagedSelf, leadConfig, managed, managedKeys, term } from '../../../support/lead.ts';
@@ -35,7 +37,7 @@ describe('the configuration beside the data', () => {
     expect(saved(managed('beta', { keys: lost, lead: { data: { savedConfig: { text } } } }))).toEqual([]);
   });
 
-  test('does not come along with a copy', () => {
+  test('is saved again after a copy', () => {
     const upstream = { member: 'alpha', host: 'alpha.test', port: 5432, slot: null };
     const view = managed('beta', { keys: keysWith(config, text), lead: { data: { savedConfig: { text } } } });
     const over = after(view, [
@@ -93,6 +95,11 @@ describe('a configuration that Consul has lost', () => {
     const inPause = managed('alpha', { self, keys: lost, lead: { data: { savedConfig: { text } } }, config: paused });
     expect(published(inPause)).toEqual([text]);
     expect(published(managed('beta', { self, keys: lost, lead: { data: { savedConfig: { text } } } }))).toEqual([]);
+  });
+
+  test('is left to the leader by the hint, because the copy of another member may be older', () => {
+    const view = managed('beta', { self, keys: lost, view: { configText: text } });
+    expect(configProblems(view)).toMatchObject([{ code: 'config_deleted', fix: hints.config_deleted.managed }]);
   });
 
   test('waits until it is known whether there is one on disk; only where there is none the file counts', () => {
