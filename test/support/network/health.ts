@@ -34,9 +34,12 @@ async function usableSlots(lab: Lab, leader: Member, standby: Member): Promise<s
   if (lab.options.agent === 'patroni') {
     const key = (await lab.consul.read(`members/${standby}`)) as { readonly replication_state?: string } | null;
     if (key?.replication_state !== 'streaming') throw new Error(`the key of ${standby} does not say streaming`);
+    // Patroni can copy a slot whose WAL the standby lacks. It restarts the standby for another copy up to 20 s later.
     const rows = await lab.sql<{ slot_name: string }>(
       standby,
-      "SELECT slot_name FROM pg_replication_slots WHERE wal_status <> 'lost'",
+      `SELECT slot_name FROM pg_replication_slots WHERE wal_status <> 'lost' AND EXISTS (
+         SELECT FROM pg_ls_waldir() WHERE length(name) = 24 AND restart_lsn - (substr(name, 9, 8) || '/0')::pg_lsn
+           >= ('x' || right(name, 8))::bit(32)::bigint * pg_size_bytes(current_setting('wal_segment_size')))`,
     );
     return rows.map((row) => row.slot_name);
   }
