@@ -133,7 +133,14 @@ async function missingWal(trial: Trial): Promise<void> {
   const error = new RegExp(`invalid magic number 0000 in .*${file}`);
   const [found] = await trial.drill(cluster.member('beta'), primary, slots);
   expect([found?.outcome, found?.reason]).toEqual(['not_usable', expect.stringMatching(error)]);
-  await untilVerdict(cluster, 'beta', slots[0]!.name, 'not_ready', error);
+  // If the workload has rewritten a catalog, the agent reads that WAL itself.
+  await untilVerdict(
+    cluster,
+    'beta',
+    slots[0]!.name,
+    'not_ready',
+    new RegExp(`${error.source}|could not rebuild pg_logical.mappings: the WAL at`),
+  );
   for (const { agent } of cluster.members.values()) await agent.kill();
   await primary.kill();
   await standby.promote();

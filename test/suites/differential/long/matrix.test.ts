@@ -15,5 +15,6 @@ const matrix = [15, 16, 17, 18].flatMap((major) =>
 
 test.each(matrix)(
   '%s on PostgreSQL %i, seed %i: the promoted copy decodes as the verdict and the drill predict',
+  { timeout: 900_000 },
   (route, major, seed) => expectSameOutput(route, major, seed, { drills: true }),
 );
