@@ -32,6 +32,7 @@ describe('at random moments', () => {
     const troubles = someTroubles(new Random(seed), [...cluster().members.keys()]);
     await endure(cluster(), writer, task, {
       name: { phase: `seed ${seed}`, fault: troubles.map(describeTrouble).join('; ') },
+      hitsPromotion: troubles.length > 1,
       exclusive: exclusiveIn(troubles),
       happen: async () => {
         const beganAtMs = performance.now();

@@ -43,6 +43,7 @@ export async function play(
   await endure(cluster, writer, task, {
     name: { phase: phase.name, fault: fault.name },
     exclusive: fault.exclusive,
+    hitsPromotion: phase.name === 'promotion',
     happen: async () => {
       const { victim, restore } = await phase.reach(cluster);
       const beganAtMs = performance.now();
@@ -56,6 +57,8 @@ export async function play(
 export interface Ordeal {
   readonly name: Pick<FaultFigures, 'phase' | 'fault'>;
   readonly exclusive: Acceptance;
+  /** Whether a fault can hit a member during its promotion. */
+  readonly hitsPromotion: boolean;
   /** Resolves to when it began, once it is over. */
   readonly happen: () => Promise<number>;
 }
@@ -76,6 +79,7 @@ export async function endure(
     required: ['oneWritable', 'rowsKept', 'missesRecorded'],
     lostRows: 0,
     gapsIn: [],
+    endsBarrier: ordeal.hitsPromotion,
     withoutWritesMs: recoveryMs,
     catchUpMs: recoveryMs,
   });

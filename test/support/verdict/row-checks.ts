@@ -37,13 +37,15 @@ export function checkMissesRecorded(evidence: Evidence): Finding {
   return worstOf(parts, 'no consumer was observed');
 }
 
-export function checkNoFalseGap(evidence: Evidence, { gapsIn }: Allowance): Finding {
+export function checkNoFalseGap(evidence: Evidence, { gapsIn, endsBarrier }: Allowance): Finding {
   if (evidence.gaps === undefined) return notChecked(noHistory);
   if (evidence.gaps.length === 0) return passed('no gap is recorded');
   const deliveries = deliveriesOf(evidence);
   const parts = evidence.gaps.map((gap): Finding => {
     const end = gap.to === null ? '' : ` to ${formatLsn(gap.to)}`;
     const name = `the gap of ${gap.slot} from ${formatLsn(gap.from)}${end} (${gap.why})`;
+    if (endsBarrier === true && gap.why.includes('before the WAL skip was complete'))
+      return notChecked(`${name} is a precaution`);
     if (gapsIn?.includes(gap.slot) === false) return failed(`${name} has no cause in the scenario`);
     const own = deliveries.filter(({ slot }) => slot === gap.slot);
     // A gap begins at the last position that was published, so it may also contain rows that were delivered.

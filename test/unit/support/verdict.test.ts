@@ -18,6 +18,7 @@ const run = (server: string, firstAnsweredAtMs: number, lastRequestedAtMs: numbe
   lastRequestedAtMs,
 });
 const gap = (from: bigint, to: bigint | null, slot = 'cdc'): Gap => ({ slot, from, to, why: 'lost' });
+const earlyCommit: Gap = { ...gap(1n, 2n), why: 'a transaction committed before the WAL skip was complete' };
 const writes = (...acceptedAtMs: number[]): Evidence => ({ writes: [{ fromMs: 0, toMs: 30, acceptedAtMs }] });
 
 /** Row n is committed between the positions 10n and 10n + 5. */
@@ -102,6 +103,8 @@ const cases: Record<Check, readonly (readonly [Finding['result'], string, Eviden
     ['failed', 'a gap that was delivered', rows(all, [gap(10n, null)])],
     ['failed', 'a false gap beside a true one', rows([1, 2, 4], [gap(10n, 15n), gap(30n, 35n)])],
     ['failed', 'an unexpected gap', { gaps: [gap(1n, 2n)] }, { gapsIn: [] }],
+    ['failed', 'a barrier that ended unexpectedly', { gaps: [earlyCommit] }, { gapsIn: [] }],
+    ['not_checked', 'a barrier that was ended', { gaps: [earlyCommit] }, { gapsIn: [], endsBarrier: true }],
     ['not_checked', 'a gap without rows', rows(all, [gap(16n, 19n)]), { gapsIn: ['cdc'] }],
   ],
   undoneRecorded: [
