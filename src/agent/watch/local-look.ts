@@ -114,8 +114,11 @@ export async function lookOnce(
   remembered.asPrimary = look.role === 'primary' ? look : null;
   // The notes come before the look, because they may be a reason not to lead with this server.
   await readNotes(place, remembered, emit, stop);
+  // Nothing may come between a look and its ledger. If the leader went then, the verdicts from before the ledger would stay.
+  const isUnread = remembered.ledgerOf !== look.systemIdentifier;
+  const ledger = isUnread ? await readLedger(place, remembered, look, emit, stop) : null;
   emit({ kind: 'look', startedAtMs, look });
-  if (remembered.ledgerOf !== look.systemIdentifier) await readLedger(place, remembered, look, emit, stop);
+  if (ledger !== null) emit({ kind: 'ledger', ledger });
   if (remembered.ledgerDamage !== null && startedAtMs >= remembered.ledgerDamage.untilMs) {
     emit({ kind: 'problem', present: false, problem: remembered.ledgerDamage.problem });
     remembered.ledgerDamage = null;
@@ -267,7 +270,7 @@ async function readLedger(
   { systemIdentifier }: ServerLook,
   emit: Emit,
   stop: AbortSignal,
-): Promise<void> {
+): Promise<Ledger | null> {
   const read = await answerOf(clock, stop, 'read the ledger', () => server.readLedger());
   let ledger: Ledger;
   if (read.ok) {
@@ -278,10 +281,10 @@ async function readLedger(
     remembered.ledgerDamage = { problem, untilMs: clock.monotonicMs() + ledgerDamageShownMs };
     emit({ kind: 'problem', present: true, problem });
   } else {
-    return;
+    return null;
   }
   remembered.ledgerOf = systemIdentifier;
-  emit({ kind: 'ledger', ledger });
+  return ledger;
 }
 
 async function readHistory(

@@ -91,6 +91,15 @@ describe('watching the local server', () => {
   }
   const pass = (ms: number): Promise<unknown> => vi.advanceTimersByTimeAsync(ms);
 
+  test('holds the first look back until its ledger has been read', async () => {
+    const readLedger = (): Promise<typeof ledger> => new Promise((resolve) => setTimeout(resolve, 500, ledger));
+    const { kinds } = watch(serverThat({ readLedger }));
+    await pass(499);
+    expect(kinds()).toEqual([]);
+    await pass(1);
+    expect(kinds()).toEqual(['look', 'ledger']);
+  });
+
   test('begins with a look and the ledger, then looks at the pace', async () => {
     const { kinds } = watch(serverThat({}), new BehaviorSubject(200));
     await pass(0);
