@@ -64,12 +64,22 @@ function formerOf({ memory, consul }: View): string | null {
   return memory.lead.lastLeader?.name ?? consul.keys?.terms?.value?.at(-1)?.leader ?? null;
 }
 
+/** In a Consul without a record of a leader, a primary of this cluster may still run under the lease of the lost one. */
+function unrecordedPrimary({ consul, local, self }: View): string | null {
+  for (const [name, { session, value }] of consul.keys?.members ?? []) {
+    const isOurs = value?.extras != null && value.extras.systemIdentifier === local.look?.systemIdentifier;
+    if (isOurs && value.role === 'primary' && value.state === 'running' && session !== null && name !== self.name)
+      return name;
+  }
+  return null;
+}
+
 function lastLeaderLives(view: View): Reason | null {
   const { vacant } = view.memory.lead;
   const pausedUntilMs = vacant?.pausedUntilMs ?? null;
   const patroni = primaryOfPatroni(view);
   if (patroni !== null) return { code: 'patroni_is_primary', member: patroni };
-  const former = formerOf(view);
+  const former = formerOf(view) ?? unrecordedPrimary(view);
   if (former === null || former === view.self.name) return null;
   const key = view.consul.keys?.members.get(former);
   // An unreadable key whose session is alive may belong to a running agent.

@@ -93,7 +93,10 @@ test('the key is never given back while the server may write, but in pause', () 
 });
 
 test('L8: a bid is made only of a server that does not write, and the key is taken only where nobody has it', () => {
-  holds(fc.oneof(anyManagedView, candidateViews), { 'a bid': 200, 'an acquisition': 15 }, (view) => {
+  const withoutPrimary = candidateViews.filter(({ consul }) =>
+    [...(consul.keys?.members.values() ?? [])].every(({ value }) => value?.role !== 'primary'),
+  );
+  holds(fc.oneof(anyManagedView, candidateViews, withoutPrimary), { 'a bid': 200, 'an acquisition': 15 }, (view) => {
     const { actions, member } = plan(view);
     if (member.extras?.bid != null) {
       met('a bid');

@@ -20,7 +20,7 @@ import {
   withBidRead,
 } from '../../../support/lead.ts';
 import { actionsOf, after, done, holdOf, kindsOf, later } from '../../../support/situations.ts';
-import { aKey, aStandbyLook, nowMs, systemIdentifier } from '../../../support/turns.ts';
+import { aKey, aStandbyLook, nowMs, someKeys, systemIdentifier } from '../../../support/turns.ts';
 
 /** A scope in which nobody has ever led, and whom its members' keys are of. */
 const unledKeys = (over: Partial<ClusterKeys> = {}): ClusterKeys =>
@@ -58,6 +58,12 @@ describe('a standby that is taken over before its primary', () => {
     expect(textOf(problemsOf(withBidRead(view)).find(({ code }) => code === 'no_leader')?.fix ?? null)).toContain(
       '--candidate beta',
     );
+  });
+
+  test('waits for a member that reports a running primary, even if an operator asks', () => {
+    const members = new Map([...unledKeys().members, ['alpha', someKeys().members.get('alpha')!]]);
+    expect(holdOf(beta({ ...byHand, members }), 'leader key')).toContain('alpha');
+    expect(kindsOf(beta({ ...byHand, members }))).not.toContain('acquire_leader');
   });
 
   test('leads when an operator says so', () => {
