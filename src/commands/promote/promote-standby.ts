@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { systemClock as clock, openPorts } from '../../agent/ports.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { endsServer, obstacleText } from '../../domain/promotion-obstacle.ts';
 import { sentenceOf } from '../../domain/reason.ts';
@@ -42,8 +43,8 @@ interface Options extends AgentFileOptions {
   readonly beyond: Lsn | null;
   readonly force: boolean;
   readonly prepare: boolean;
-  /** Whether the operator has agreed to promote a standby that is behind. */
-  readonly isConfirmed?: true;
+  /** The keys by which the operator has agreed to promote a standby that is behind. */
+  readonly confirmed?: ClusterKeys;
 }
 
 const pollMs = 10;
@@ -84,12 +85,13 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       const foreign = keys === null ? null : foreignBecause(await readView(), look.systemIdentifier);
       if (foreign !== null)
         throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
-      if (keys !== null) await refuseOtherPrimary(keys, name, login, stop);
+      const known = keys ?? options.confirmed;
+      if (known !== undefined) await refuseOtherPrimary(known, name, login, stop);
       if (rejecting !== null && !(await isOwnAddress(rejecting, postgresql.address.port)))
         refuseUnknownUpstream(rejecting, keys, name);
-      if (keys !== null && options.isConfirmed !== true && (await confirmIfBehind(keys, name, look, terminal))) {
+      if (keys !== null && options.confirmed === undefined && (await confirmIfBehind(keys, name, look, terminal))) {
         // Another standby may have been promoted while the question was open, so everything is read and checked again.
-        await promoteStandby({ ...options, isConfirmed: true }, terminal);
+        await promoteStandby({ ...options, confirmed: keys }, terminal);
         return;
       }
     }
