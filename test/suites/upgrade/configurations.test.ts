@@ -131,6 +131,8 @@ describe.each(recorded)('the record of $version ($commit)', (release) => {
   });
 });
 
+const stricter = recorded.filter(({ version }) => ['0.1.0', '0.2.0'].includes(version));
+
 describe.each(recorded)('the record of $version', (release) => {
   test('lets doctor report an error whenever the release refuses a configuration, and claim no other refusal', () => {
     const counts = { refused: 0, accepted: 0 };
@@ -144,9 +146,12 @@ describe.each(recorded)('the record of $version', (release) => {
       return errors.filter((found) => /\brefuses\b/.test(found)).map((found) => `claimed ${found} in ${label(input)}`);
     });
     expect(wrong).toEqual([]);
-    expect(Math.min(counts.refused, counts.accepted)).toBeGreaterThan(50);
+    expect(counts.accepted).toBeGreaterThan(50);
+    if (stricter.includes(release)) expect(counts.refused).toBeGreaterThan(50);
   });
+});
 
+describe.each(stricter)('the record of $version, which refuses more than later releases', (release) => {
   test.each([
     ['cluster', 'postgresql.pg_hba', ['local all all trust\nhost all all all reject']],
     ['cluster', 'postgresql.pg_ident', [null]],
