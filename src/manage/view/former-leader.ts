@@ -1,5 +1,7 @@
 import { isStartingIn } from '../../cluster/former-leader.ts';
+import { primariesIn } from '../../cluster/members.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
+import type { Member } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
 import { configOf, dueRequest, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../../turn/select.ts';
@@ -65,13 +67,11 @@ function formerOf({ memory, consul }: View): string | null {
 }
 
 /** In a Consul without a record of a leader, a primary of this cluster may still run under the lease of the lost one. */
-function unrecordedPrimary({ consul, local, self }: View): string | null {
-  for (const [name, { session, value }] of consul.keys?.members ?? []) {
-    const isOurs = value?.extras != null && value.extras.systemIdentifier === local.look?.systemIdentifier;
-    if (isOurs && value.role === 'primary' && value.state === 'running' && session !== null && name !== self.name)
-      return name;
-  }
-  return null;
+function unrecordedPrimary(view: View): string | null {
+  return otherPrimary(
+    view,
+    (extras) => extras !== null && extras.systemIdentifier === view.local.look?.systemIdentifier,
+  );
 }
 
 function lastLeaderLives(view: View): Reason | null {
@@ -127,9 +127,11 @@ function wasPatroni(view: View): boolean {
 
 /** A Patroni that is alive and has lost the key takes it again in its next loop. Otherwise it stops its server and reports that. */
 function primaryOfPatroni(view: View): string | null {
-  for (const [name, { session, value }] of view.consul.keys?.members ?? []) {
-    const isPrimary = value?.extras === null && value.role === 'primary' && value.state === 'running';
-    if (isPrimary && session !== null && name !== view.self.name) return name;
-  }
-  return null;
+  return otherPrimary(view, (extras) => extras === null);
+}
+
+function otherPrimary({ consul: { keys }, self }: View, matches: (extras: Member['extras']) => boolean): string | null {
+  if (keys === null) return null;
+  const extrasOf = (name: string): Member['extras'] => keys.members.get(name)?.value?.extras ?? null;
+  return primariesIn(keys).find((name) => name !== self.name && matches(extrasOf(name))) ?? null;
 }
