@@ -3,7 +3,7 @@ import { type FileHandle, open, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { stamped, type StoredFormat } from '../../domain/stored-format.ts';
-import { isMissing } from '../../postgres/files/durable-file.ts';
+import { isMissing, prepared } from '../../postgres/files/durable-file.ts';
 import { existingSidePaths, sidePath } from '../../postgres/files/side-files.ts';
 import { refuseNewerFile, removeStored } from '../../postgres/files/stored-file.ts';
 import { bootId, type ProcessIdentity } from '../../process/process-table.ts';
@@ -150,7 +150,8 @@ export async function openOwned(format: StoredFormat, path: string, root: string
     if (!isMissing(error)) await rm(path, { force: true });
     return open(path, O_RDWR | O_CREAT | O_EXCL, 0o600);
   });
-  const owner = await stat(root).catch(() => null);
-  if (process.geteuid?.() === 0 && owner !== null) await file.chown(owner.uid, owner.gid);
-  return file;
+  return prepared(file, async () => {
+    const owner = await stat(root).catch(() => null);
+    if (process.geteuid?.() === 0 && owner !== null) await file.chown(owner.uid, owner.gid);
+  });
 }

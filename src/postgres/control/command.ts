@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
+import { prepared } from '../files/durable-file.ts';
 import { spawnProgram, type ServerProgram } from './server-program.ts';
 
 export interface Command extends Omit<ServerProgram, 'outputFd'> {
@@ -94,11 +95,12 @@ export function isProgramOutput(path: string): boolean {
 /** A file without a name, which disappears when its last user closes it. An agent that is killed leaves nothing behind. */
 async function openNameless(): Promise<FileHandle> {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-'));
-  try {
-    return await open(join(folder, 'output'), 'w+', 0o600);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  const remove = (): Promise<void> => rm(folder, { recursive: true, force: true });
+  const file = await open(join(folder, 'output'), 'w+', 0o600).catch(async (error: unknown) => {
+    await remove();
+    throw error;
+  });
+  return prepared(file, remove);
 }
 
 /** The last `bytes` of its output, without spaces at the ends. */

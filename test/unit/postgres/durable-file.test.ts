@@ -1,8 +1,8 @@
-import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
+import { mkdtemp, open, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { patchFile, replaceFile } from '../../../src/postgres/files/durable-file.ts';
+import { patchFile, prepared, replaceFile } from '../../../src/postgres/files/durable-file.ts';
 
 const owner = { uid: process.geteuid!(), gid: process.getegid!(), fileMode: 0o600, directoryMode: 0o700 };
 
@@ -59,4 +59,10 @@ test('a write removes the drafts of its file that are older than its process, an
   await writeFile(join(folder, inUse), '');
   await replaceFile(join(folder, 'note'), 'text', owner);
   expect((await readdir(folder)).sort()).toEqual(['note', inUse, ...others].sort());
+});
+
+test('a file whose preparation fails is closed, and is not left to the garbage collector', async () => {
+  const file = await open(join(await emptyFolder(), 'file'), 'w');
+  await expect(prepared(file, () => Promise.reject(new Error('EACCES')))).rejects.toThrow('EACCES');
+  expect(file.fd).toBe(-1);
 });

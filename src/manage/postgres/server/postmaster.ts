@@ -8,6 +8,7 @@ import { withAgentsProtection } from '../../../postgres/control/oom-protection.t
 import { programFile } from '../../../postgres/control/program.ts';
 import { spawnProgram } from '../../../postgres/control/server-program.ts';
 import { untilUnitHasEnded } from '../../../postgres/control/server-unit.ts';
+import { prepared } from '../../../postgres/files/durable-file.ts';
 import type { ServerUser } from '../../../postgres/files/server-user.ts';
 import { type ProcessIdentity, spawnedWith } from '../../../process/process-table.ts';
 import { savedStartEnvironment, startedByAgent } from '../conf/kept-environment.ts';
@@ -70,14 +71,13 @@ export async function launch(
 async function openLog(path: string, user: ServerUser): Promise<FileHandle> {
   const { O_APPEND, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
   const log = await open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o600);
-  const { uid, nlink } = await log.stat();
-  if (user === null || uid === user.uid) return log;
-  if (uid === process.geteuid?.() && nlink === 1) {
+  return prepared(log, async () => {
+    const { uid, nlink } = await log.stat();
+    if (user === null || uid === user.uid) return;
+    if (uid !== process.geteuid?.() || nlink !== 1)
+      throw new Error(`${path} belongs to another user, so the server cannot write its log there`);
     await log.chown(user.uid, user.gid);
-    return log;
-  }
-  await log.close();
-  throw new Error(`${path} belongs to another user, so the server cannot write its log there`);
+  });
 }
 
 async function withComplaint(work: ManagedContext, output: string): Promise<string> {
