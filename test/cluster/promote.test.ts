@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { refuseRunningUpstream } from '../../src/commands/promote/other-primary.ts';
+import { refuseOtherPrimary, refuseRunningUpstream } from '../../src/commands/promote/other-primary.ts';
 import { promoteStandby } from '../../src/commands/promote/promote-standby.ts';
 import { processTerminal } from '../../src/commands/terminal/terminal.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
@@ -16,6 +16,12 @@ import { memberSlots, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 
 const orders = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
+const never = new AbortController().signal;
+
+function login(mode: 'disable' | 'verify-full') {
+  const ssl = { mode, rootCert: null, cert: null, key: null };
+  return { database: 'postgres', credentials: { user: 'postgres', password: null, passfile: null, ssl } };
+}
 
 /** The primary moves from alpha to beta, gamma and delta. The slot has no consumer, so every skip adds to what it retains. */
 describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
@@ -126,9 +132,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
   test('refuses a second primary although its own TLS settings prevent the login', async () => {
     const { host, port } = member('alpha').server;
     const look = { receiver: null, settings: { upstreamHost: host, upstreamPort: port } } as ServerLook;
-    const ssl = { mode: 'verify-full', rootCert: null, cert: null, key: null } as const;
-    const login = { database: 'postgres', credentials: { user: 'postgres', password: null, passfile: null, ssl } };
-    await expect(refuseRunningUpstream(look, login, new AbortController().signal)).rejects.toThrow(/is still running/);
+    await expect(refuseRunningUpstream(look, login('verify-full'), never)).rejects.toThrow(/is still running/);
   });
 
   test('--prepare reopens a standby that nobody promotes', async () => {
@@ -150,6 +154,8 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
       /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1 as /,
     );
     await untilPrinted('slots', /orders +\| logical +\| beta +\| ready /);
+    const positions = await refuseOtherPrimary(await cluster().read(), 'gamma', login('disable'), never);
+    expect(positions.get('beta')).toBeGreaterThan(positions.get('delta')!);
     await restartWithTarget('delta', 'FF/0');
     await expect(slotkeeper(member('delta'), 'promote')).rejects.toThrow(/was not promoted: .*recovery_target_lsn/);
     await restartWithTarget('delta', null);
@@ -166,7 +172,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
       force: false,
       prepare: false,
     };
-    const terminal = { ...processTerminal(process, new AbortController().signal), err: () => undefined, confirm };
+    const terminal = { ...processTerminal(process, never), err: () => undefined, confirm };
     await expect(promoteStandby(options, terminal)).rejects.toThrow(/beta is still running as a primary/);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');

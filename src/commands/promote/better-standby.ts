@@ -1,15 +1,18 @@
 import { sizeText } from '../../base/size.ts';
 import { furthestInKey } from '../../cluster/member-position.ts';
 import type { ClusterKeys, Member } from '../../domain/cluster.ts';
+import type { Lsn } from '../../domain/lsn.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 /**
  * Asks before a promotion that would discard WAL that another standby has, and throws if the answer is no. Without a terminal it only
  * warns, because a failover tool has made its choice, and a refusal would leave the cluster without a primary. Resolves to whether it asked.
+ * `positions`: as the servers have told them. A member key can be `loop_wait` older.
  */
 export async function confirmIfBehind(
   { members }: ClusterKeys,
+  positions: ReadonlyMap<string, Lsn>,
   self: string,
   look: ServerLook,
   terminal: Pick<Terminal, 'confirm' | 'err'>,
@@ -24,7 +27,7 @@ export async function confirmIfBehind(
       session !== null &&
       value?.role === 'replica' &&
       value.extras?.systemIdentifier === look.systemIdentifier
-        ? [{ name, later: timelinesAhead(value), bytes: furthestInKey(value) - own }]
+        ? [{ name, later: timelinesAhead(value), bytes: (positions.get(name) ?? furthestInKey(value)) - own }]
         : [],
     )
     .filter(({ later, bytes }) => later > 0 || (later === 0 && bytes > 0n))

@@ -5,9 +5,10 @@ import { withTimeout } from '../../base/with-timeout.ts';
 import { addressOf } from '../../cluster/members.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
+import type { Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { UrlAddress } from '../../domain/url.ts';
-import { isInRecovery } from '../../manage/postgres/sql/recovery-state.ts';
+import { standbyPosition } from '../../manage/postgres/sql/recovery-state.ts';
 import { connect, NoPasswordError } from '../../postgres/connection/client.ts';
 import { ServerError } from '../../postgres/port.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
@@ -57,13 +58,17 @@ export function refuseUnknownUpstream({ host, port }: UrlAddress, keys: ClusterK
   );
 }
 
-/** Throws if another member is a primary, such as a standby that was promoted before this one was repointed. */
+/**
+ * Throws if another member is a primary, such as a standby that was promoted before this one was repointed. Resolves to where the WAL
+ * ends on the standbys that have answered.
+ */
 export async function refuseOtherPrimary(
   keys: ClusterKeys,
   self: string,
   { database, credentials }: Login,
   stop: AbortSignal,
-): Promise<void> {
+): Promise<ReadonlyMap<string, Lsn>> {
+  const positions = new Map<string, Lsn>();
   await Promise.all(
     [...keys.members].map(async ([name, key]) => {
       const address = addressOf(key);
@@ -71,15 +76,18 @@ export async function refuseOtherPrimary(
       const answer = await answerOf({ ...address, database }, credentials, stop);
       if (answer === 'primary' || (answer === 'rejects' && reportedRole(key) === 'primary'))
         throw new Error(`${name} is still running as a primary; make ${self} follow it, stop it first, or use --force`);
+      if (typeof answer === 'bigint') positions.set(name, answer);
     }),
   );
+  return positions;
 }
 
 function reportedRole(key: Key<Member> | undefined): Member['role'] | undefined {
   return key?.session == null ? undefined : key.value?.role;
 }
 
-type Answer = 'primary' | 'standby' | 'rejects' | 'none';
+/** A standby answers with the end of its WAL. */
+type Answer = 'primary' | Lsn | 'rejects' | 'none';
 
 /** Only an answer counts: a dead host keeps its keys, and its stream, for many seconds. Fencing is the caller's job. */
 async function answerOf(address: Address, credentials: Credentials, stop: AbortSignal): Promise<Answer> {
@@ -101,7 +109,7 @@ async function ask(address: Address, credentials: Credentials, stop: AbortSignal
       limit,
     );
     try {
-      return (await connection.run(isInRecovery(), limit)) ? 'standby' : 'primary';
+      return (await connection.run(standbyPosition(), limit)) ?? 'primary';
     } finally {
       await connection.close();
     }

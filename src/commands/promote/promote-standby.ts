@@ -86,10 +86,15 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       if (foreign !== null)
         throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
       const known = keys ?? options.confirmed;
-      if (known !== undefined) await refuseOtherPrimary(known, name, login, stop);
+      const positions =
+        known === undefined ? new Map<string, Lsn>() : await refuseOtherPrimary(known, name, login, stop);
       if (rejecting !== null && !(await isOwnAddress(rejecting, postgresql.address.port)))
         refuseUnknownUpstream(rejecting, keys, name);
-      if (keys !== null && options.confirmed === undefined && (await confirmIfBehind(keys, name, look, terminal))) {
+      if (
+        keys !== null &&
+        options.confirmed === undefined &&
+        (await confirmIfBehind(keys, positions, name, look, terminal))
+      ) {
         // Another standby may have been promoted while the question was open, so everything is read and checked again.
         await promoteStandby({ ...options, confirmed: keys }, terminal);
         return;

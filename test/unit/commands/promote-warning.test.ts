@@ -39,24 +39,33 @@ describe('promote on a standby that has less WAL than another', () => {
 
   test('warns, and goes on without a terminal', async () => {
     const err = vi.fn();
-    await confirmIfBehind(at(0x5800n), 'beta', look, { err, confirm: null });
+    await confirmIfBehind(at(0x5800n), new Map(), 'beta', look, { err, confirm: null });
+    expect(err.mock.calls).toEqual([[expect.stringContaining('gamma has 2 kB more WAL than beta')]]);
+  });
+
+  test("believes a server's answer rather than its older key", async () => {
+    const err = vi.fn();
+    await confirmIfBehind(at(0x4000n), new Map([['gamma', 0x5800n]]), 'beta', look, { err, confirm: null });
     expect(err.mock.calls).toEqual([[expect.stringContaining('gamma has 2 kB more WAL than beta')]]);
   });
 
   test('stops if the operator declines', async () => {
     const terminal = { err: vi.fn(), confirm: () => Promise.resolve(false) };
-    await expect(confirmIfBehind(at(0x5800n), 'beta', look, terminal)).rejects.toThrow('beta was not promoted');
+    await expect(confirmIfBehind(at(0x5800n), new Map(), 'beta', look, terminal)).rejects.toThrow(
+      'beta was not promoted',
+    );
   });
 
   test('warns of a later timeline at any position', async () => {
     const err = vi.fn();
-    await confirmIfBehind(at(0x4000n, 9), 'beta', look, { err, confirm: null });
+    await confirmIfBehind(at(0x4000n, 9), new Map(), 'beta', look, { err, confirm: null });
     expect(err.mock.calls).toEqual([[expect.stringContaining('gamma is on a later timeline than beta')]]);
   });
 
   test('ignores an equal position, and an earlier timeline', async () => {
     const err = vi.fn();
-    for (const keys of [at(0x5000n), at(0x5800n, 0)]) await confirmIfBehind(keys, 'beta', look, { err, confirm: null });
+    for (const keys of [at(0x5000n), at(0x5800n, 0)])
+      await confirmIfBehind(keys, new Map(), 'beta', look, { err, confirm: null });
     expect(err).not.toHaveBeenCalled();
   });
 });
