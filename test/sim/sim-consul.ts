@@ -26,6 +26,16 @@ interface Waiter {
   readonly fail: (error: Error) => void;
 }
 
+/** A port whose requests go to `other` while there is one. */
+export function movablePort(usual: ConsulPort, other: () => ConsulPort | undefined): ConsulPort {
+  const call =
+    (name: keyof ConsulPort) =>
+    (...args: unknown[]): unknown =>
+      Reflect.apply((other() ?? usual)[name]!, undefined, args);
+  const names = Object.keys(usual) as (keyof ConsulPort)[];
+  return Object.fromEntries(names.map((name) => [name, call(name)])) as unknown as ConsulPort;
+}
+
 /** One Consul with a client agent beside each of ours. */
 export class SimConsul {
   readonly state: ConsulState;

@@ -165,6 +165,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   former_streams: {
     means:
       'The former leader is still sending WAL, so it may still accept writes. This member waits for its lease to expire.',
+    toDo: 'If this lasts, that server is not fenced, or its agent uses another Consul. Give all agents the same Consul, or stop that server.',
   },
   former_streams_without_patroni: {
     means: 'The former leader is still running, and its Patroni is not there to stop it.',

@@ -9,6 +9,7 @@ import { usualLeaseMs } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
 import { hasLeaderRecord } from './no-record.ts';
+import { mayLeadElsewhere } from './other-consul.ts';
 import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
 import { unfencedLeader, wasPrimarySince } from './unfenced.ts';
 
@@ -97,12 +98,13 @@ function lastLeaderLives(view: View): Reason | null {
   if (bound !== null) return bound;
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
-  // A receiver keeps reporting a stream from a dead host.
-  if (isEvicted(view) && !wasPatroni(view)) return null;
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
   // former leader.
   const isStreaming =
     freshLook(view.local)?.receiver?.status === 'streaming' && (ownUpstream(view) ?? former) === former;
+  if (isStreaming && mayLeadElsewhere(view)) return { code: 'former_streams', leader: former };
+  // A receiver keeps reporting a stream from a dead host.
+  if (isEvicted(view) && !wasPatroni(view)) return null;
   // Only a forced failover gets here in a pause, and there is no resume to wait for then.
   const resumedAtMs = isPaused(view) ? null : pausedUntilMs;
   const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);

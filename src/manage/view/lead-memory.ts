@@ -33,6 +33,7 @@ import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './hand
 import { interruptionAfter } from './interruption.ts';
 import { memberStreamsAfter } from './member-streams.ts';
 import { hasLeaderRecord } from './no-record.ts';
+import { movedAfter } from './other-consul.ts';
 import { ownAfterPublish } from './own-lease.ts';
 import { quorumAfter } from './quorum-proof.ts';
 import { followingRunAfter, starvingAfter, streamlessAfter } from './receives-no-wal.ts';
@@ -50,6 +51,7 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     clockJump: null,
     lastLeader: null,
     lastRecord: null,
+    movedAtMs: null,
     vacant: null,
     guard: null,
     hasStoppedFencing: false,
@@ -321,6 +323,7 @@ export function rememberLead(before: View, view: View): View {
     deposed: deposedAfter(before, view),
     lastLeader: lastLeaderAfter(view),
     lastRecord: lastRecordAfter(view),
+    movedAtMs: movedAfter(before, view),
     unfenced: unfencedAfter(view),
     downSinceMs: downSinceAfter(before, view),
     interruption: interruptionAfter(before, view),

@@ -3,6 +3,7 @@
 import { decodeSync, decodeTerms } from '../../../src/consul/codec/lead.ts';
 import type { Random } from '../random.ts';
 import { simKeys } from '../sim-agent.ts';
+import type { SimConsul } from '../sim-consul.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';
 import { once, othersThan, remove } from './scene-moves.ts';
 
@@ -18,6 +19,15 @@ export function replaceConsul(world: LeadWorld, afterMs: number): void {
     world.trace.add('consul', 'starts empty');
     world.consul.start('lost');
   });
+}
+
+/** Their Consul agents join `other`; undefined = the world's Consul again. */
+export function moveAgents(world: LeadWorld, members: readonly LeadMember[], other: SimConsul | undefined): void {
+  for (const member of members) {
+    world.trace.add(member.name, 'reaches another Consul');
+    (member.otherConsul ?? world.consul).resetConnections(member.consulLink);
+    member.otherConsul = other;
+  }
 }
 
 export function shuffled<T>(random: Random, items: readonly T[]): T[] {

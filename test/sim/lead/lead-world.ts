@@ -14,6 +14,7 @@ import type { PgServer } from '../pg-server.ts';
 import { Random } from '../random.ts';
 import type { ServerChanges } from '../server-changes.ts';
 import { type AgentRun, agentSettings, runAgent, simKeys } from '../sim-agent.ts';
+import { movablePort, type SimConsul } from '../sim-consul.ts';
 import { simServer } from '../sim-server.ts';
 import { Tally } from '../tally.ts';
 import { Trace } from '../trace.ts';
@@ -60,6 +61,8 @@ export interface LeadMember {
   /** Its server is not managed. */
   hasNoAgent?: boolean;
   readonly consulLink: LinkFaults;
+  /** The Consul that its agent reaches instead of the world's. */
+  otherConsul?: SimConsul | undefined;
   readonly serverLink: LinkFaults;
   /** No other agent is reached, and none gets here. */
   isAlone: boolean;
@@ -220,9 +223,12 @@ export class LeadWorld {
     const chance = random.fork();
     member.requests$ = new Subject();
     const ports: AgentPorts = {
-      consul: this.consul.connect(member.name, process, member.consulLink, (trouble) => {
-        this.tally.count(`agent and Consul: ${trouble}`);
-      }),
+      consul: movablePort(
+        this.consul.connect(member.name, process, member.consulLink, (trouble) => {
+          this.tally.count(`agent and Consul: ${trouble}`);
+        }),
+        () => member.otherConsul?.connect(member.name, process, member.consulLink),
+      ),
       server: this.#localServer(member, process),
       managed: withDefects(managed, member.host),
       lifeline: member.lifeline.connect(process),

@@ -1,6 +1,7 @@
 import { rescueIn } from '../../../src/cluster/rescue.ts';
 import { planSyncRestore } from '../../../src/manage/plan/failed-handover.ts';
 import { unrecordedBecause } from '../../../src/manage/view/no-record.ts';
+import { mayLeadElsewhere } from '../../../src/manage/view/other-consul.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 
@@ -20,6 +21,12 @@ export const rescueMutants: readonly LeadMutant[] = [
         const why = real(view);
         return why?.code === 'no_leader_record' && why.members.length > 0 ? null : why;
       }),
+  },
+  {
+    name: 'L8.12: a move between two Consuls is forgotten',
+    scene: 'standbysReturnFromEmptyConsul',
+    finds: ['two primaries'],
+    breaks: () => replace(mayLeadElsewhere, () => () => false),
   },
   {
     name: 'L2.11: status prints no command',

@@ -1,9 +1,11 @@
 // An empty Consul is not permission to lead (L2.3), and one command ends a wait (L2.11).
 
 import { simKeys } from '../sim-agent.ts';
+import { SimConsul } from '../sim-consul.ts';
 import {
   boot,
   killCandidate,
+  moveAgents,
   type PromotionStep,
   promotionSteps,
   replaceConsul,
@@ -97,6 +99,28 @@ export const rescueScenes = {
       const { epoch } = host;
       return () => (leaderOf(world)?.host === host && host.epoch === epoch ? null : 'the primary was stopped');
     },
+  },
+  /** The leader takes the key in an empty Consul, and its standbys then return to the former one. Later it follows them. */
+  standbysReturnFromEmptyConsul: {
+    config: { ttl: 30, synchronousMode: 'off' },
+    hasSlots: false,
+    lastsMs: 55_000,
+    happens: (world, random) => {
+      const leader = leaderOf(world)!;
+      const empty = new SimConsul(world.time, random.fork(), () => undefined);
+      world.hasLostConsul = true;
+      moveAgents(world, world.members, empty);
+      once(
+        world,
+        () => empty.state.keys.has(simKeys.leader),
+        () => {
+          world.time.in(random.int(0, 5_000), () => moveAgents(world, othersThan(world, leader), undefined));
+          world.time.in(45_000, () => moveAgents(world, [leader], undefined));
+        },
+      );
+    },
+    endsWith: (world) => () =>
+      world.members.some(({ otherConsul }) => otherConsul !== undefined) ? 'no member led in the empty Consul' : null,
   },
   /** Its agent has never seen its server run. */
   newCopyOutlivesLeaderAndConsul: {
