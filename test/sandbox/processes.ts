@@ -154,7 +154,8 @@ export class Sandbox {
     const cleanedUp = await Promise.allSettled(this.#atClose.map((cleanUp) => cleanUp()));
     await this.#endProcesses();
     const failed = cleanedUp.find((result) => result.status === 'rejected');
-    if (failed !== undefined) throw new Error('the sandbox could not be cleaned up', { cause: failed.reason });
+    if (failed !== undefined)
+      throw new Error(`the sandbox could not be cleaned up: ${String(failed.reason)}`, { cause: failed.reason });
   }
 
   async #endProcesses(): Promise<void> {

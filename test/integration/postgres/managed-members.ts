@@ -9,6 +9,7 @@ import { type Credentials, defaultTimeouts } from '../../../src/postgres/setting
 import type { PostgresBinaries } from '../../sandbox/binaries.ts';
 import { freePort } from '../../sandbox/ports.ts';
 import type { Sandbox } from '../../sandbox/processes.ts';
+import { eventually } from '../../support/eventually.ts';
 import { systemClock } from '../../support/system-clock.ts';
 import { never } from './servers.ts';
 
@@ -81,7 +82,10 @@ export async function managedMember(
     ...changed,
   };
   const server = createManagedServer(settings);
-  sandbox.atClose(() => server.stop('immediate', never));
+  // All members stop at once, and a stop fails if it has waited a second for the disk. An agent repeats it too.
+  sandbox.atClose(async () => {
+    await eventually(() => server.stop('immediate', never).then(() => true), { what: `${name} to stop` });
+  });
   return {
     name,
     home,
