@@ -5,6 +5,7 @@ import type { WatchdogNeeds, WitnessConnection } from '../domain/lease.ts';
 import type { CopyResult, FirstSlots } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { SkipTarget } from '../domain/skip-target.ts';
+import type { UrlAddress } from '../domain/url.ts';
 import type { SkipWarning } from '../domain/wal-skip.ts';
 import type { ConfigureMode, PendingRestart, ServerPlan } from '../domain/managed.ts';
 import type { Measured } from '../domain/progress.ts';
@@ -131,6 +132,8 @@ export interface Voucher {
 export interface WitnessPort {
   /** Logs in to the leader's server, then calls `bind`, and vouches only if that returns true. */
   vouch(voucher: Voucher, bind: () => boolean, signal: AbortSignal): Promise<void>;
+  /** Whether that server accepts writes. */
+  isPrimary(server: UrlAddress, signal: AbortSignal): Promise<boolean>;
   /** The connections of witnesses to the local server. */
   connections(signal: AbortSignal): Promise<readonly WitnessConnection[]>;
 }

@@ -71,6 +71,8 @@ export interface Vacancy {
   readonly openSinceMs: number | null;
   /** Consul refused the lock: the lock delay after the end of the last session is not over. */
   readonly isKeyDelayed: boolean;
+  /** The sender of the present stream has answered as a primary. It stays one until its shutdown, which ends the stream. */
+  readonly isSenderPrimary?: boolean;
   /** When this member's own last obstacle ended. Infinity = it lasts; absent = there was none. */
   readonly readySinceMs?: number;
 }
@@ -113,8 +115,6 @@ export interface LeadMemory {
   readonly lastLeader: { readonly name: string; readonly term: number; readonly isPatroni: boolean } | null;
   /** The last keys that listed a term, and until when this agent went by them. */
   readonly lastRecord: { readonly keys: ClusterKeys; readonly untilMs: number } | null;
-  /** When this agent came from another Consul; null = it did not, or a leader has since proved to be in this one. */
-  readonly movedAtMs: number | null;
   /** The newest term of this member that has ended. It stays ended, whatever is read later (L1). */
   readonly deposed: { readonly term: number; readonly why: 'lease' | 'session' | 'key' | 'released' } | null;
   /** The last jump of the wall clock; null = none. Leases from before it end earlier. */

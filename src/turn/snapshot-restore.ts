@@ -117,7 +117,7 @@ function withoutOldLock(
  * Tells a restored Consul from one that lost its data and counts from the start. Such a Consul may create one key at the same
  * index as before, but hardly a second one.
  */
-export function isSameStore(before: ClusterKeys, read: ClusterKeys): boolean {
+function isSameStore(before: ClusterKeys, read: ClusterKeys): boolean {
   const isSame = (was: KeyStamp | null, is: KeyStamp | null): boolean => was?.createIndex === is?.createIndex;
   if (before.initialize === null || !isSame(before.initialize, read.initialize)) return false;
   const inBoth = outliving.filter((name) => before[name] !== null && read[name] !== null);

@@ -69,4 +69,21 @@ describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
     expect(await untilWhole(cluster())).toBe(next.name);
     expect(await next.agent.log()).toMatch(/the lifeline did not answer and was killed/i);
   });
+
+  test('that hangs with the agent leaves the primary running, and the standby does not take over', async () => {
+    const old = cluster().member(await untilWhole(cluster()));
+    const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');
+    const { pid } = old.agent.process();
+    const frozen = [pid, ...(await lifelinesOf(pid))];
+    for (const each of frozen) process.kill(each, 'SIGSTOP');
+    try {
+      await expect.poll(() => next.agent.log(), { timeout: timeoutMs }).toContain('still answers as a primary');
+      expect(await slotkeeper(next, 'status').catch(String)).toContain('still answers as a primary');
+      expect(await next.server.isInRecovery()).toBe(true);
+      await old.server.kill();
+      await untilLeads(cluster(), next.name);
+    } finally {
+      for (const each of frozen) process.kill(each, 'SIGCONT');
+    }
+  });
 });

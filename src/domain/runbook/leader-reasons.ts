@@ -162,10 +162,14 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
       'The election follows when the server has recovered, has failed to start three times, or makes no progress after `primary_start_timeout`.',
     toDo: hint`Wait, or ${example.failover()}.`,
   },
+  former_is_primary: {
+    means:
+      "The former leader's server was not stopped when its lease ended. Its agent uses another Consul, or both its agent and its lifeline are gone.",
+    toDo: 'Start the agent on that host, with the Consul of the other members. If you cannot, stop that server.',
+  },
   former_streams: {
     means:
       'The former leader is still sending WAL, so it may still accept writes. This member waits for its lease to expire.',
-    toDo: 'If this lasts, that server is not fenced, or its agent uses another Consul. Give all agents the same Consul, or stop that server.',
   },
   former_streams_without_patroni: {
     means: 'The former leader is still running, and its Patroni is not there to stop it.',

@@ -9,7 +9,6 @@ import { usualLeaseMs } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
 import { boundByEarlierRun } from './failsafe.ts';
 import { hasLeaderRecord } from './no-record.ts';
-import { mayLeadElsewhere } from './other-consul.ts';
 import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
 import { unfencedLeader, wasPrimarySince } from './unfenced.ts';
 
@@ -98,13 +97,12 @@ function lastLeaderLives(view: View): Reason | null {
   if (bound !== null) return bound;
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
+  // A receiver keeps reporting a stream from a dead host.
+  if (isEvicted(view) && !wasPatroni(view)) return null;
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
   // former leader.
   const isStreaming =
     freshLook(view.local)?.receiver?.status === 'streaming' && (ownUpstream(view) ?? former) === former;
-  if (isStreaming && mayLeadElsewhere(view)) return { code: 'former_streams', leader: former };
-  // A receiver keeps reporting a stream from a dead host.
-  if (isEvicted(view) && !wasPatroni(view)) return null;
   // Only a forced failover gets here in a pause, and there is no resume to wait for then.
   const resumedAtMs = isPaused(view) ? null : pausedUntilMs;
   const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);
@@ -118,6 +116,8 @@ function lastLeaderLives(view: View): Reason | null {
     isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
   if (isStreaming && isUnending && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };
+  if (isStreaming && !isUnstopped && vacant?.isSenderPrimary === true && standbyClusterOf(view) === null)
+    return { code: 'former_is_primary', leader: former };
   return isEarly && resumedAtMs !== null ? { code: 'former_may_miss_resume', leader: former } : null;
 }
 

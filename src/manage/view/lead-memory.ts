@@ -33,7 +33,6 @@ import { replacedSyncAfter, requestAfter, unfinishedHandoverAfter } from './hand
 import { interruptionAfter } from './interruption.ts';
 import { memberStreamsAfter } from './member-streams.ts';
 import { hasLeaderRecord } from './no-record.ts';
-import { movedAfter } from './other-consul.ts';
 import { ownAfterPublish } from './own-lease.ts';
 import { quorumAfter } from './quorum-proof.ts';
 import { followingRunAfter, starvingAfter, streamlessAfter } from './receives-no-wal.ts';
@@ -51,7 +50,6 @@ export function noLeadMemory(nowMs: number): LeadMemory {
     clockJump: null,
     lastLeader: null,
     lastRecord: null,
-    movedAtMs: null,
     vacant: null,
     guard: null,
     hasStoppedFencing: false,
@@ -323,7 +321,6 @@ export function rememberLead(before: View, view: View): View {
     deposed: deposedAfter(before, view),
     lastLeader: lastLeaderAfter(view),
     lastRecord: lastRecordAfter(view),
-    movedAtMs: movedAfter(before, view),
     unfenced: unfencedAfter(view),
     downSinceMs: downSinceAfter(before, view),
     interruption: interruptionAfter(before, view),

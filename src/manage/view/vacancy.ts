@@ -27,6 +27,7 @@ export function withVacancy(view: View): View {
     pausedUntilMs: pausedUntil(view),
     openSinceMs: before?.openSinceMs ?? null,
     isKeyDelayed: before?.isKeyDelayed ?? false,
+    ...(before?.isSenderPrimary === true && view.memory.lead.streamless === null ? { isSenderPrimary: true } : {}),
     ...readiness(view),
   };
   // The next check needs the vacancy in the view.
@@ -34,6 +35,11 @@ export function withVacancy(view: View): View {
   const isOpen = boundInRace(known) === null && formerLeaderLives(known) === null;
   const openSinceMs = isOpen ? (vacant.openSinceMs ?? view.nowMs) : null;
   return openSinceMs === vacant.openSinceMs ? known : withVacant(view, { ...vacant, openSinceMs });
+}
+
+export function withSenderRole(view: View, isSenderPrimary: boolean): View {
+  const { vacant } = view.memory.lead;
+  return vacant === null ? view : withVacant(view, { ...vacant, isSenderPrimary });
 }
 
 /** Other members usually meet the same obstacles, so their turns must not run out meanwhile (L3). */

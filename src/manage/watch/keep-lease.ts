@@ -5,6 +5,7 @@ import type { Lifeline, ManagedServer } from '../../postgres/managed-port.ts';
 import type { Observation } from '../../turn/observation.ts';
 import type { View } from '../../turn/view.ts';
 import { type HeartbeatPorts, keepHeartbeat } from './heartbeat.ts';
+import { askSender } from './sender.ts';
 import { keepWitness, tryLogins, type WitnessPorts } from './witness.ts';
 
 interface LeasePorts extends Omit<HeartbeatPorts & WitnessPorts, 'witness'> {
@@ -31,7 +32,11 @@ export function keepLease(
           map((needs): LeaseEvent => ({ kind: 'watchdog', needs })),
           distinctUntilChanged<LeaseEvent>(equal),
         );
-  return merge(keepHeartbeat(views$, ports), keepWitness(views$, ports), tryLogins(views$, ports), watchdog$).pipe(
-    map((event): Observation => ({ kind: 'lease', event, atMs: clock.monotonicMs(), wallMs: clock.wallMs() })),
-  );
+  return merge(
+    keepHeartbeat(views$, ports),
+    keepWitness(views$, ports),
+    tryLogins(views$, ports),
+    askSender(views$, ports),
+    watchdog$,
+  ).pipe(map((event): Observation => ({ kind: 'lease', event, atMs: clock.monotonicMs(), wallMs: clock.wallMs() })));
 }

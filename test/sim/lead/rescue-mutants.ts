@@ -1,7 +1,7 @@
 import { rescueIn } from '../../../src/cluster/rescue.ts';
 import { planSyncRestore } from '../../../src/manage/plan/failed-handover.ts';
 import { unrecordedBecause } from '../../../src/manage/view/no-record.ts';
-import { mayLeadElsewhere } from '../../../src/manage/view/other-consul.ts';
+import { withSenderRole } from '../../../src/manage/view/vacancy.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 
@@ -23,10 +23,10 @@ export const rescueMutants: readonly LeadMutant[] = [
       }),
   },
   {
-    name: 'L8.12: a move between two Consuls is forgotten',
+    name: 'L8.12: the answer of a running primary is ignored',
     scene: 'standbysReturnFromEmptyConsul',
     finds: ['two primaries'],
-    breaks: () => replace(mayLeadElsewhere, () => () => false),
+    breaks: () => replace(withSenderRole, () => (view) => view),
   },
   {
     name: 'L2.11: status prints no command',

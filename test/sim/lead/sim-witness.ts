@@ -41,6 +41,12 @@ export function simWitness({
       };
       time.in(tripMs * random.next(), deliver, false);
     },
+    async isPrimary({ host: name }) {
+      await new Promise<void>((resolve) => time.in(tripMs, () => toLiving(process, resolve)));
+      const sender = cluster.hosts.get(name);
+      if (sender === undefined || !reaches(sender)) throw unanswered();
+      return sender.server.role === 'primary';
+    },
     async connections() {
       if (!answers(host) || host.faults.refusesLogins) throw unanswered();
       const found = [...host.witnesses].flatMap(([id, { signature, epoch, hasVouched }]) =>

@@ -1,7 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import type { WitnessConnection } from '../../../domain/lease.ts';
+import type { UrlAddress } from '../../../domain/url.ts';
 import { connect, type Connection } from '../../../postgres/connection/client.ts';
+import { isReadOnly } from '../../../postgres/connection/read-only.ts';
 import { rowsOf, type Statement } from '../../../postgres/connection/statement.ts';
 import type { WitnessPort } from '../../../postgres/managed-port.ts';
 import type { ManagedServerSettings } from '../../../postgres/managed-settings.ts';
@@ -18,23 +20,34 @@ const namePrefix = 'slotkeeper witness ';
 export function createWitness(latest: () => ManagedServerSettings): WitnessPort {
   let idle: Connection | null = null;
   let closing: NodeJS.Timeout | undefined;
+  const logIn = ({ host, port }: UrlAddress, applicationName: string, signal: AbortSignal): Promise<Connection> => {
+    const settings = latest();
+    const { address, timeouts } = settings;
+    return connect(
+      { host, port, database: address.database },
+      replicationRole({ settings }),
+      {
+        connectTimeoutMs: timeouts.connectMs,
+        statementTimeoutMs: timeouts.lookMs,
+        replication: 'physical',
+        applicationName,
+        // Frees the walsender if this host fails while it is connected.
+        settings: { tcp_keepalives_idle: '5', tcp_keepalives_interval: '1' },
+      },
+      signal,
+    );
+  };
   return {
-    async vouch({ host, port, signature, holdMs }, bind, signal) {
-      const settings = latest();
-      const { address, timeouts } = settings;
-      const connection = await connect(
-        { host, port, database: address.database },
-        replicationRole({ settings }),
-        {
-          connectTimeoutMs: timeouts.connectMs,
-          statementTimeoutMs: timeouts.lookMs,
-          replication: 'physical',
-          applicationName: namePrefix + signature,
-          // Frees the walsender if this host fails while it is connected.
-          settings: { tcp_keepalives_idle: '5', tcp_keepalives_interval: '1' },
-        },
-        signal,
-      );
+    async isPrimary(server, signal) {
+      const connection = await logIn(server, 'slotkeeper', signal);
+      try {
+        return !(await connection.run(isReadOnly(), signal));
+      } finally {
+        void connection.close();
+      }
+    },
+    async vouch({ signature, holdMs, ...server }, bind, signal) {
+      const connection = await logIn(server, namePrefix + signature, signal);
       try {
         if (!bind()) return;
         await connection.run(identifySystem(), signal);
