@@ -218,6 +218,12 @@ describe.each(clusterVariants())('three failovers, PostgreSQL %i, %s', { timeout
     const rejoin: RejoinMethod = serverOf('alpha').canRewind ? 'rewind' : 'backup_with_wal';
     await starts.again('alpha', () => serverOf('alpha').rejoin(serverOf('beta'), rejoin));
     await serverOf('gamma').follow(serverOf('alpha'));
+    // If A took longer than 30 seconds, PostgreSQL has taken over the slots of C, and only a rebuild frees them (N5).
+    if (
+      method === 'native' &&
+      (await serverOf('gamma').query('select from pg_replication_slots where synced')).length > 0
+    )
+      await starts.again('gamma', () => serverOf('gamma').rejoin(serverOf('alpha'), 'backup_with_wal'));
     await untilUsable(['orders'], ['alpha', 'gamma'], 'beta');
     await expectNoRestart();
     if (method === 'template') {

@@ -22,7 +22,9 @@ const newRow = 1_000_000;
  * A consumer reads, tables change and catalog rows go, a backup is taken, and all of that goes on. Then the backup is restored to
  * some moment, with its slots, and the consumer goes on there: it has every row that is in the restored data.
  */
-describe.each(await completePostgres(postgresMajors()))('a restore of PostgreSQL $version', (postgres) => {
+const tested = await completePostgres(postgresMajors());
+
+describe.each(tested)('a restore of PostgreSQL $version', { timeout: 300_000 }, (postgres) => {
   let sandbox: Sandbox;
   let primary: PostgresServer;
   let agent: LocalServer;

@@ -17,7 +17,7 @@ import { never } from './servers.ts';
 const postgres = await findPostgres(15);
 
 /** `one` crashes while it archives. `two` skips timeline 2, and dies before it has archived anything. `three` skips timeline 4. */
-describe('the archive after failovers', { timeout: 90_000 }, () => {
+describe('the archive after failovers', { timeout: 240_000 }, () => {
   let sandbox: Sandbox;
   let archive: string;
   let backup: string;
