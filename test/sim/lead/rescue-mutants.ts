@@ -1,7 +1,6 @@
 import { rescueIn } from '../../../src/cluster/rescue.ts';
 import { planSyncRestore } from '../../../src/manage/plan/failed-handover.ts';
 import { unrecordedBecause } from '../../../src/manage/view/no-record.ts';
-import { withSenderRole } from '../../../src/manage/view/vacancy.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 
@@ -26,7 +25,7 @@ export const rescueMutants: readonly LeadMutant[] = [
     name: 'L8.12: the answer of a running primary is ignored',
     scene: 'standbysReturnFromEmptyConsul',
     finds: ['two primaries'],
-    breaks: () => replace(withSenderRole, () => (view) => view),
+    // `mutant-process.ts` breaks this rule for every mutant.
   },
   {
     name: 'L2.11: status prints no command',
