@@ -31,7 +31,7 @@ export function movablePort(usual: ConsulPort, other: () => ConsulPort | undefin
   const call =
     (name: keyof ConsulPort) =>
     (...args: unknown[]): unknown =>
-      Reflect.apply((other() ?? usual)[name]!, undefined, args);
+      Reflect.apply(Reflect.get(other() ?? usual, name) as () => unknown, undefined, args);
   const names = Object.keys(usual) as (keyof ConsulPort)[];
   return Object.fromEntries(names.map((name) => [name, call(name)])) as unknown as ConsulPort;
 }

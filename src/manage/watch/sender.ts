@@ -20,14 +20,14 @@ export function askSender(
   views$: Observable<View>,
   { witness, clock }: Pick<WitnessPorts, 'clock'> & { readonly witness: Pick<WitnessPort, 'isPrimary'> },
 ): Observable<LeaseEvent> {
-  const answers = (sender: UrlAddress): Observable<boolean> =>
+  const answers$ = (sender: UrlAddress): Observable<boolean> =>
     timer(0, askEveryMs, clock.scheduler).pipe(
       exhaustMap(() => attempt(clock, answerMs, (signal) => witness.isPrimary(sender, signal))),
     );
   return views$.pipe(
     map(senderToAsk),
     distinctUntilChanged<UrlAddress | null>(equal),
-    switchMap((sender) => (sender === null ? EMPTY : answers(sender))),
+    switchMap((sender) => (sender === null ? EMPTY : answers$(sender))),
     map((isPrimary): LeaseEvent => ({ kind: 'sender_role', isPrimary })),
   );
 }
