@@ -50,7 +50,7 @@ export const methodMutants: readonly Mutant[] = [
   },
   {
     name: 'S2: a slot that PostgreSQL has not made persistent is called ready',
-    firstSeed: 41,
+    firstSeed: 384,
     finds: ['S2'],
     sabotage: {
       ports: (ports) =>
