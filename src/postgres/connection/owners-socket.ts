@@ -16,11 +16,15 @@ export function ownerForRoot({ host, port }: Address): number | null {
   }
 }
 
+const checkEveryMs = 2;
+/** File operations that outlast this many checks are not waited for, because a hung disk must not prevent a connection. */
+const maxChecks = 100;
+
 /**
  * A Unix socket that root opens as another user. With `peer` authentication, the default of most packages, PostgreSQL
  * accepts its own user and not root. The kernel records the user during the call of `connect`, so the effective uid is
- * changed only for that call. Other threads of this process then also work on files as the server's user. An agent that
- * runs as a service has that user anyway.
+ * changed only for that call. The change also applies to the thread pool, so the call waits until no file operation is under way
+ * there. An agent that runs as a service has the server's user anyway.
  */
 export class OwnersSocket extends Socket {
   readonly #uid: number;
@@ -30,13 +34,29 @@ export class OwnersSocket extends Socket {
     this.#uid = uid;
   }
 
-  override connect(...given: readonly unknown[]): this {
-    process.seteuid?.(this.#uid);
+  /** `pg` calls `connect(path)`. */
+  override connect(...[path]: readonly unknown[]): this {
+    const attempt = (checksLeft: number): void => {
+      if (this.destroyed) return;
+      if (checksLeft > 0 && isWorkingOnFiles()) setTimeout(attempt, checkEveryMs, checksLeft - 1);
+      else this.#connectAsOwner(String(path));
+    };
+    attempt(maxChecks);
+    return this;
+  }
+
+  #connectAsOwner(path: string): void {
     try {
-      // Passes the arguments on unchanged, because `connect` has many overloads.
-      return Reflect.apply(super.connect.bind(this), this, given) as this;
+      process.seteuid?.(this.#uid);
+      super.connect(path);
+    } catch (error) {
+      this.destroy(error as Error);
     } finally {
       process.seteuid?.(0);
     }
   }
+}
+
+function isWorkingOnFiles(): boolean {
+  return process.getActiveResourcesInfo().some((kind) => kind.startsWith('FSReq'));
 }
