@@ -7,6 +7,7 @@ import type { PublicationCheck } from './publications.ts';
 import type { Slot } from './slot.ts';
 import type { UnmadeCheck } from './unmade-check.ts';
 import type { UnreadableFile } from './unreadable-file.ts';
+import type { UrlAddress } from './url.ts';
 import { majorOf } from './version.ts';
 import type { HeldReserve } from './wal-skip.ts';
 import type { SkipWindow } from './wal-skip.ts';
@@ -266,6 +267,12 @@ export function furthestOf({ role, currentLsn, receivedLsn, replayedLsn }: Serve
   if (role === 'primary') return currentLsn;
   if (receivedLsn === null || replayedLsn === null) return receivedLsn ?? replayedLsn;
   return receivedLsn > replayedLsn ? receivedLsn : replayedLsn;
+}
+
+/** The server from which a standby streams, or else the one that `primary_conninfo` names; null = neither has a host. */
+export function senderOf({ receiver, settings }: ServerLook): UrlAddress | null {
+  const host = receiver?.senderHost ?? settings.upstreamHost ?? '';
+  return host === '' ? null : { host, port: receiver?.senderPort ?? settings.upstreamPort ?? 5432 };
 }
 
 /** Patroni's words for where a standby gets its WAL from; null = a primary, or a standby that gets none. */

@@ -9,7 +9,7 @@ import type { DynamicConfig } from '../domain/config.ts';
 import type { ConsumerLogin } from '../domain/consumer-login.ts';
 import type { FailoverRequest } from '../domain/lead.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
-import type { ServerLook } from '../domain/server.ts';
+import { senderOf, type ServerLook } from '../domain/server.ts';
 import {
   isInternalSlotName,
   type LogicalSlot,
@@ -217,11 +217,10 @@ export const ownUpstream = onceForEach((view: View): string | null => {
   const look = view.local.look;
   const keys = view.consul.keys;
   if (look?.role !== 'standby' || keys === null) return null;
-  const host = look.receiver?.senderHost ?? look.settings.upstreamHost;
-  const port = look.receiver?.senderPort ?? look.settings.upstreamPort;
+  const sender = senderOf(look);
   for (const [name, key] of keys.members) {
     const address = name === view.self.name ? null : addressOf(key);
-    if (address !== null && isSameHost(address.host, host) && address.port === (port ?? 5432)) return name;
+    if (address !== null && address.port === sender?.port && isSameHost(address.host, sender.host)) return name;
   }
   const wanted = view.self.tags.replicatefrom;
   if (wanted !== null && keys.members.has(wanted)) return wanted;

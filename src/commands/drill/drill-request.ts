@@ -1,5 +1,6 @@
 import { openPorts, systemClock } from '../../agent/ports.ts';
 import type { AgentConfig } from '../../config/agent.ts';
+import { senderOf } from '../../domain/server.ts';
 import { type LogicalSlot, slotNamePattern } from '../../domain/slot.ts';
 import { majorOf } from '../../domain/version.ts';
 import { localAddress } from '../../postgres/connection/local-address.ts';
@@ -106,7 +107,7 @@ async function primaryOf(
     throw new DrillLimit('this server is the primary', 'run the drill on the host of a standby');
   const url = primaryUrl(view);
   if (url !== null) return primaryAddress(url, { credentials, timeouts: defaultTimeouts }, signal);
-  const host = look.receiver?.senderHost ?? look.settings.upstreamHost;
-  if (host !== null) return { host, port: look.receiver?.senderPort ?? look.settings.upstreamPort ?? 5432 };
+  const sender = senderOf(look);
+  if (sender !== null) return sender;
   throw new DrillLimit('there is no leader, and this standby has no upstream', 'run slotkeeper status');
 }

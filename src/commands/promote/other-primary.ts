@@ -6,7 +6,7 @@ import { addressOf } from '../../cluster/members.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { senderOf, type ServerLook } from '../../domain/server.ts';
 import type { UrlAddress } from '../../domain/url.ts';
 import { standbyPosition } from '../../manage/postgres/sql/recovery-state.ts';
 import { connect, NoPasswordError } from '../../postgres/connection/client.ts';
@@ -28,13 +28,13 @@ const rejections = /^(28|53|3D|42501|57P03)/;
 
 /** Throws if the standby's upstream answers as a primary. Resolves to its address if it runs, but does not tell its role. */
 export async function refuseRunningUpstream(
-  { receiver, settings }: ServerLook,
+  look: ServerLook,
   { database, credentials }: Login,
   stop: AbortSignal,
 ): Promise<UrlAddress | null> {
-  const host = receiver?.senderHost ?? settings.upstreamHost;
-  const port = receiver?.senderPort ?? settings.upstreamPort;
-  if (host === null || port === null) return null;
+  const sender = senderOf(look);
+  if (sender === null) return null;
+  const { host, port } = sender;
   const answer = await answerOf({ host, port, database }, credentials, stop);
   if (answer === 'primary')
     throw new Error(`the primary at ${host}:${port} is still running; stop it first, or use --force`);

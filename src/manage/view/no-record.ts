@@ -7,7 +7,7 @@ import { leaderName } from '../../domain/cluster.ts';
 import type { Led } from '../../domain/disk.ts';
 import type { WalEnd } from '../../domain/lead.ts';
 import type { ReasonOf } from '../../domain/reason.ts';
-import { furthestOf, type ServerLook } from '../../domain/server.ts';
+import { furthestOf, senderOf, type ServerLook } from '../../domain/server.ts';
 import { answeringServer } from '../../turn/health.ts';
 import type { DataMemory } from '../../turn/lead-state.ts';
 import { configOf, freshLook, isManualFailover, isPaused, ownUpstream, sessionId } from '../../turn/select.ts';
@@ -26,8 +26,9 @@ export function unrecordedBecause(view: View): ReasonOf<'no_leader_record' | 'no
   if (look?.role !== 'standby' || hasLeaderRecord(view)) return null;
   const rivals = look.receiver?.status === 'streaming' ? null : (heirsOfData(view, look) ?? strictRivals(view, look));
   if (rivals === null) {
-    const source = ownUpstream(view) === null ? sourceOf(look) : null;
-    return source === null ? { code: 'no_leader_record', members: [] } : { code: 'not_taken_over', source };
+    const sender = ownUpstream(view) === null ? senderOf(look) : null;
+    if (sender === null) return { code: 'no_leader_record', members: [] };
+    return { code: 'not_taken_over', source: `${sender.host}:${sender.port}` };
   }
   const members = mayHaveNewerData(view, look, rivals);
   return members.length === 0 ? null : { code: 'no_leader_record', members };
@@ -102,9 +103,4 @@ function mayHaveNewerData(view: View, look: ServerLook, rivals: readonly string[
     else if (bid !== null && compareData(bid, own) > 0) unheard.add(name);
   }
   return [...unheard].sort();
-}
-
-function sourceOf({ receiver, settings }: ServerLook): string | null {
-  const host = receiver?.senderHost ?? settings.upstreamHost ?? '';
-  return host === '' ? null : `${host}:${receiver?.senderPort ?? settings.upstreamPort ?? 5432}`;
 }

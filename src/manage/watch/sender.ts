@@ -1,6 +1,7 @@
 import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, switchMap, timer } from 'rxjs';
 import { equal } from '../../base/equal.ts';
 import type { LeaseEvent } from '../../domain/lease.ts';
+import { senderOf } from '../../domain/server.ts';
 import type { UrlAddress } from '../../domain/url.ts';
 import type { WitnessPort } from '../../postgres/managed-port.ts';
 import { freshLook } from '../../turn/select.ts';
@@ -37,7 +38,5 @@ function senderToAsk(view: View): UrlAddress | null {
   const { vacant } = view.memory.lead;
   if (vacant === null || view.nowMs - vacant.sinceMs < usualLeaseMs(view) / 2) return null;
   const look = freshLook(view.local);
-  if (look?.receiver?.status !== 'streaming') return null;
-  const host = look.receiver.senderHost ?? look.settings.upstreamHost;
-  return host === null ? null : { host, port: look.receiver.senderPort ?? look.settings.upstreamPort ?? 5432 };
+  return look?.receiver?.status === 'streaming' ? senderOf(look) : null;
 }

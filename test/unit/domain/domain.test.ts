@@ -4,7 +4,7 @@ import { laneOf } from '../../../src/domain/action-table.ts';
 import { keyOf } from '../../../src/domain/action.ts';
 import { checkStateOf } from '../../../src/domain/check.ts';
 import { formatLsn, maxLsn, minLsn, parseLsn, snapshotFileName } from '../../../src/domain/lsn.ts';
-import { furthestOf, type ServerLook } from '../../../src/domain/server.ts';
+import { furthestOf, senderOf, type ServerLook } from '../../../src/domain/server.ts';
 import { matchesFilter, matchesLike } from '../../../src/domain/slot-filter.ts';
 import {
   slotNameFromMemberName,
@@ -236,5 +236,20 @@ describe('the end of the WAL that a server has', () => {
     ['one of which nothing is known', aStandbyLook({ receivedLsn: null, replayedLsn: null }), null],
   ])('%s', (_name, look, expected) => {
     expect(furthestOf(look)).toBe(expected);
+  });
+});
+
+describe('the sender of a standby', () => {
+  const { settings, receiver } = aStandbyLook();
+
+  test.each([
+    ['the receiver counts before the settings', receiver, 'other.test', 6432, { host: 'alpha.test', port: 5432 }],
+    ['without a receiver, the settings name it', null, 'other.test', 6432, { host: 'other.test', port: 6432 }],
+    ['a missing port is the default one', null, 'other.test', null, { host: 'other.test', port: 5432 }],
+    ['an empty host names none', null, '', 6432, null],
+    ['a missing host names none', null, null, 6432, null],
+  ])('%s', (_name, receiver, upstreamHost, upstreamPort, expected) => {
+    const look = aStandbyLook({ receiver, settings: { ...settings, upstreamHost, upstreamPort } });
+    expect(senderOf(look)).toEqual(expected);
   });
 });
