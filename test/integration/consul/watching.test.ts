@@ -181,16 +181,20 @@ describe('keeping a session', () => {
     expect(seen.filter(({ kind }) => kind === 'problem')).toMatchObject([{ problem: { code: 'session_ttl' } }]);
   }, 20_000);
 
-  test('a session destroyed by hand is replaced at the next renewal, and at once when somebody noticed', async () => {
-    const { stream$, suspect$ } = kept(sessionSpec({ ttlSeconds: 3 }));
+  test('a session destroyed by hand is replaced at the next renewal', async () => {
+    const { stream$ } = kept(sessionSpec({ ttlSeconds: 3 }));
     const first = await held(stream$);
     await server.request('PUT', `/v1/session/destroy/${first.id}`);
-    const second = await held(stream$, first.id);
-    await server.request('PUT', `/v1/session/destroy/${second.id}`);
-    const third = held(stream$, second.id);
+    expect((await held(stream$, first.id)).id).not.toBe(first.id);
+  }, 20_000);
+
+  test('a session destroyed by hand is replaced long before the next renewal when somebody noticed', async () => {
+    const { stream$, suspect$ } = kept(sessionSpec({ ttlSeconds: 600 }));
+    const first = await held(stream$);
+    await server.request('PUT', `/v1/session/destroy/${first.id}`);
+    const second = held(stream$, first.id);
     suspect$.next('invalid session');
-    // The next renewal would be a second after the last.
-    expect((await third).renewedAtMs - second.renewedAtMs).toBeLessThan(900);
+    expect((await second).id).not.toBe(first.id);
   }, 20_000);
 
   test('another TTL makes another session and ends the former', async () => {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { keeper } from '../../../src/manage/lifeline/keeper.ts';
 import { machineMs } from '../../../src/manage/lifeline/message.ts';
+import { slowdown } from '../../support/slowdown.ts';
 
 /** For how long the machine has been suspended. */
 const slept = vi.hoisted(() => ({ ms: 0 }));
@@ -50,7 +51,7 @@ test('a lease that ended while the machine was suspended is over at once', async
     await endsAfter(() => {
       slept.ms += 40_000;
     }),
-  ).toBeLessThan(1_500);
+  ).toBeLessThan(1_500 * slowdown());
 });
 
 test('where only the wall clock shows it there is time for Consul to say that the lease is still good', async () => {

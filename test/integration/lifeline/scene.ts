@@ -21,9 +21,10 @@ export interface Lead {
   readonly term: number;
 }
 
+/** The session outlasts a test, and its lock delay outlasts `takeOver`. So only a release by the lifeline frees the key in time. */
 export async function takeLead(client: ConsulClient): Promise<Lead> {
   const keys = freshScope();
-  const session = await client.createSession(sessionSpec({ ttlSeconds: 10, lockDelaySeconds: 10 }), never);
+  const session = await client.createSession(sessionSpec({ ttlSeconds: 600, lockDelaySeconds: 60 }), never);
   const lock = (key: string) => client.transact([{ verb: 'lock', key, value: 'one', session }], never);
   await lock(memberKey(keys, 'one'));
   const locked = await lock(keys.leader);

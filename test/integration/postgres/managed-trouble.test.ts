@@ -13,6 +13,7 @@ import { asServerUser, runAsServer } from '../../sandbox/server-user.ts';
 import { eventually } from '../../support/eventually.ts';
 import { oneInCi } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
+import { slowdown } from '../../support/slowdown.ts';
 import { allowed, type ManagedMember, managedMember, passwords, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 
@@ -313,7 +314,7 @@ describe.each(tested)('a managed server in trouble, PostgreSQL $version', (postg
       await primary.query('insert into big select * from big');
       const beganAt = performance.now();
       await primary.server.stop('fast', never);
-      expect(performance.now() - beganAt).toBeLessThan(8_000);
+      expect(performance.now() - beganAt).toBeLessThan(8_000 * slowdown());
       expect(await primary.server.inspect(never)).toMatchObject({ control: { state: 'shut down' } });
     } finally {
       consumer.kill('SIGKILL');

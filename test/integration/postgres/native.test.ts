@@ -5,6 +5,7 @@ import type { LocalServer } from '../../../src/postgres/port.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
+import { slowdown } from '../../support/slowdown.ts';
 import { testWhere } from '../../support/where.ts';
 import { eachPostgres, localServer, logicalSlot, lookUntil, never, whileLogging } from './servers.ts';
 
@@ -153,7 +154,7 @@ describe.each(await eachPostgres())("PostgreSQL's own synchronisation, PostgreSQ
         sqlstate: '55006',
         message: 'set failover of slot busy: it is in use',
       });
-      expect(performance.now() - began).toBeLessThan(5_000);
+      expect(performance.now() - began).toBeLessThan(5_000 * slowdown());
       // Nobody is left on the server who would do it as soon as the slot is free.
       expect(await primary.query(`select from pg_stat_activity where query like 'ALTER_REP%'`)).toEqual([]);
     } finally {

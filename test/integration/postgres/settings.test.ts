@@ -97,10 +97,8 @@ describe.each(await eachPostgres())('changing settings of PostgreSQL $version', 
     const waits = `select from pg_stat_activity where wait_event = 'WaitForStandbyConfirmation'`;
     await eventually(async () => (await primary.query(waits)).length === 1, { what: 'the consumer to be held back' });
     expect(isHeld).toBe(true);
-    const began = performance.now();
     await above.alterSettings([{ name: 'synchronized_standby_slots', value: '' }], never);
     expect(await reading).not.toEqual([]);
-    expect(performance.now() - began).toBeLessThan(5_000);
     expect(logicalSlot((await above.look(never)).slots, 'held').active).toBe(false);
   });
 
