@@ -1,6 +1,5 @@
 import process from 'node:process';
-import { withSenderRole } from '../../src/manage/view/vacancy.ts';
-import { replace, restoreAll } from './breakable.ts';
+import { restoreAll } from './breakable.ts';
 import { leadMutants } from './lead/lead-mutants.ts';
 import { leadScenes } from './lead/lead-scenes.ts';
 import { runLeadSeed } from './lead/run-lead-seed.ts';
@@ -19,8 +18,6 @@ function playOf(name: string): Play {
   const mutant = [...mutants, ...methodMutants].find((each) => each.name === name);
   if (mutant !== undefined) return (seed) => runSeed(seed, { sabotage: mutant.sabotage });
   const { scene, breaks, sabotage } = leadMutants.find((each) => each.name === name)!;
-  // L8.12 is a last defence against a second primary, and would hide the loss of the others.
-  replace(withSenderRole, () => (view) => view);
   breaks?.();
   return (seed) => runLeadSeed(seed, { scene: leadScenes[scene], ...(sabotage && { sabotage }) });
 }

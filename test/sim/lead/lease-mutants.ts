@@ -7,6 +7,7 @@ import { listsAll, ownAfterVoucher } from '../../../src/manage/view/own-lease.ts
 import { isWitness, mayLeaseLast, mayVouch, wasAbsent, witnessed } from '../../../src/manage/view/seen-lease.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
+import { ignoreSender } from './rescue-mutants.ts';
 
 /** As beside an older agent. The waits of the extended lease would otherwise hide some broken rules. */
 export function basicLease(): void {
@@ -39,7 +40,10 @@ export const leaseMutants: readonly LeadMutant[] = [
     name: 'L16: candidates wait only for the lock delay',
     scene: 'sessionDestroyedUnderLongLease',
     finds,
-    breaks: () => replace(mayLeaseLast, () => () => false),
+    breaks: () => {
+      ignoreSender();
+      replace(mayLeaseLast, () => () => false);
+    },
   },
   {
     name: 'L16: a host with the name of the leader bids for it',

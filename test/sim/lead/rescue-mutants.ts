@@ -1,8 +1,12 @@
 import { rescueIn } from '../../../src/cluster/rescue.ts';
 import { planSyncRestore } from '../../../src/manage/plan/failed-handover.ts';
 import { unrecordedBecause } from '../../../src/manage/view/no-record.ts';
+import { withSenderRole } from '../../../src/manage/view/vacancy.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
+
+/** Breaks L8.12. As a last defence against a second primary, that rule also hides the loss of some others. */
+export const ignoreSender = (): void => replace(withSenderRole, () => (view) => view);
 
 export const rescueMutants: readonly LeadMutant[] = [
   {
@@ -25,7 +29,7 @@ export const rescueMutants: readonly LeadMutant[] = [
     name: 'L8.12: the answer of a running primary is ignored',
     scene: 'standbysReturnFromEmptyConsul',
     finds: ['two primaries'],
-    // `mutant-process.ts` breaks this rule for every mutant.
+    breaks: ignoreSender,
   },
   {
     name: 'L2.11: status prints no command',
