@@ -1,11 +1,13 @@
 import { join } from 'node:path';
 import process from 'node:process';
 import { describe, expect, test } from 'vitest';
+import { parseLsn } from '../../../src/domain/lsn.ts';
 import { workOn } from '../../../src/manage/postgres/conf/work-on.ts';
 import { archiveHoles } from '../../../src/manage/postgres/wal/archive-holes.ts';
 import { archiveCompleter } from '../../../src/manage/postgres/wal/complete-archive.ts';
 import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { takeTimelines } from '../../../src/postgres/files/taken-timelines.ts';
+import { readSlotBackup } from '../../../src/slots/postgres/backup/slot-backup.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import { managedMember } from '../../integration/postgres/managed-members.ts';
 import { never } from '../../integration/postgres/servers.ts';
@@ -83,7 +85,19 @@ describe.each(Object.entries(backupTools))('%s', { timeout: 5 * timeoutMs }, (na
         await alpha().server.query('insert into orders values ($1)', [(rows += 1)]);
         return !(await tool.expire()).includes('nothing is removed');
       },
-      { what: 'the slot to need nothing from before the newest backup', timeoutMs, intervalMs: 500 },
+      { what: 'the slot to need nothing from before the newest backup', timeoutMs: 3 * timeoutMs, intervalMs: 500 },
+    );
+    // A restore uses the agent's last note, which lags by seconds. The manual keeps a spare backup for that, and this test has none.
+    const [slot] = await alpha().server.query<{ lsn: string }>(
+      `select restart_lsn::text as lsn from pg_replication_slots where slot_name = 'orders'`,
+    );
+    await eventually(
+      async () => {
+        await alpha().server.query('insert into orders values ($1)', [(rows += 1)]);
+        const note = await readSlotBackup(dataDirectory(alpha().server.dataDir));
+        return note!.slots[0]!.state.restartLsn >= parseLsn(slot!.lsn)!;
+      },
+      { what: 'a note of that position', timeoutMs },
     );
     await consumer.stop();
     received = consumer.rows;
