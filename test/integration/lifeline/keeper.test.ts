@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { keeper } from '../../../src/manage/lifeline/keeper.ts';
 import { machineMs } from '../../../src/manage/lifeline/message.ts';
-import { slowdown } from '../../support/slowdown.ts';
 
 /** For how long the machine has been suspended. */
 const slept = vi.hoisted(() => ({ ms: 0 }));
@@ -51,7 +50,7 @@ test('a lease that ended while the machine was suspended is over at once', async
     await endsAfter(() => {
       slept.ms += 40_000;
     }),
-  ).toBeLessThan(1_500 * slowdown());
+  ).toBeLessThan(1_500);
 });
 
 test('where only the wall clock shows it there is time for Consul to say that the lease is still good', async () => {
