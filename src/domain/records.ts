@@ -1,4 +1,4 @@
-// What agents record for operators. Nothing that elects, fences or promotes reads it.
+// What agents record for operators. Nothing in it permits an election, a fence or a promotion.
 
 /** A member that has been part of the cluster. Its member key ends with its session; this entry stays. */
 export interface RosterEntry {

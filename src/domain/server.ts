@@ -72,6 +72,8 @@ export interface ServerSettings {
   /** The address in `primary_conninfo`. The whole string is never kept, because it may contain a password. */
   readonly upstreamHost: string | null;
   readonly upstreamPort: number | null;
+  /** Further addresses in it: those of other hosts, and `hostaddr`. Absent = none. */
+  readonly otherUpstreams?: readonly UrlAddress[];
   /** `dbname` in `primary_conninfo`; null = none, or the agent's role may not see it. */
   readonly upstreamDatabase: string | null;
   /** Whether `primary_conninfo` contains a password; false = no, or the agent's role may not see it. */

@@ -132,8 +132,8 @@ export interface Voucher {
 export interface WitnessPort {
   /** Logs in to the leader's server, then calls `bind`, and vouches only if that returns true. */
   vouch(voucher: Voucher, bind: () => boolean, signal: AbortSignal): Promise<void>;
-  /** Whether that server accepts writes. */
-  isPrimary(server: UrlAddress, signal: AbortSignal): Promise<boolean>;
+  /** The system identifier of that server if it accepts writes; null = it does not. */
+  primaryAt(server: UrlAddress, signal: AbortSignal): Promise<string | null>;
   /** The connections of witnesses to the local server. */
   connections(signal: AbortSignal): Promise<readonly WitnessConnection[]>;
 }

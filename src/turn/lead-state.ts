@@ -71,8 +71,8 @@ export interface Vacancy {
   readonly openSinceMs: number | null;
   /** Consul refused the lock: the lock delay after the end of the last session is not over. */
   readonly isKeyDelayed: boolean;
-  /** The sender of the present stream has answered as a primary. It stays one until its shutdown, which ends the stream. */
-  readonly isSenderPrimary?: boolean;
+  /** When the former leader's server last answered as a primary. Null or absent = never, or it has stopped since. */
+  readonly formerPrimaryAtMs?: number | null;
   /** When this member's own last obstacle ended. Infinity = it lasts; absent = there was none. */
   readonly readySinceMs?: number;
 }

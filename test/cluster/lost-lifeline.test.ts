@@ -78,7 +78,14 @@ describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
     for (const each of frozen) process.kill(each, 'SIGSTOP');
     try {
       await expect.poll(() => next.agent.log(), { timeout: timeoutMs }).toContain('still answers as a primary');
-      expect(await slotkeeper(next, 'status').catch(String)).toContain('still answers as a primary');
+      // The next agent starts its server without an upstream, and has never seen the leader's member key.
+      await next.agent.stop();
+      const logged = (await next.agent.log()).length;
+      await next.agent.start();
+      const newLog = async () => (await next.agent.log()).slice(logged);
+      await expect.poll(newLog, { timeout: timeoutMs }).toContain('still answers as a primary');
+      const status = () => slotkeeper(next, 'status').catch(String);
+      await expect.poll(status, { timeout: timeoutMs }).toContain('still answers as a primary');
       expect(await next.server.isInRecovery()).toBe(true);
       await old.server.kill();
       await untilLeads(cluster(), next.name);

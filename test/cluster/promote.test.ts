@@ -4,7 +4,11 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { refuseOtherPrimary, refuseRunningUpstream } from '../../src/commands/promote/other-primary.ts';
+import {
+  refuseMissingPrimary,
+  refuseOtherPrimary,
+  refuseRunningUpstream,
+} from '../../src/commands/promote/other-primary.ts';
 import { promoteStandby } from '../../src/commands/promote/promote-standby.ts';
 import { processTerminal } from '../../src/commands/terminal/terminal.ts';
 import type { ServerLook } from '../../src/domain/server.ts';
@@ -133,6 +137,27 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     const { host, port } = member('alpha').server;
     const look = { receiver: null, settings: { upstreamHost: host, upstreamPort: port } } as ServerLook;
     await expect(refuseRunningUpstream(look, login('verify-full'), never)).rejects.toThrow(/is still running/);
+  });
+
+  test('refuses a second primary whose agent is gone, however primary_conninfo names it', async () => {
+    const [alpha, beta] = [member('alpha'), member('beta').server];
+    const { host, port } = alpha.server;
+    const setUpstream = async (conninfo: string): Promise<void> => {
+      await beta.alterSystem({ primary_conninfo: conninfo });
+      await expect.poll(() => beta.query('select from pg_stat_wal_receiver'), { timeout: timeoutMs }).toEqual([]);
+    };
+    await alpha.agent.stop();
+    await untilPrinted('status', /alpha: missing/);
+    await setUpstream(`host=${host},${host} port=${beta.port},${port} user=nobody`);
+    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(
+      `the primary at ${host}:${port} is still running`,
+    );
+    await setUpstream('service=unknown');
+    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow('alpha is still running as a primary');
+    const ofOtherCluster = { systemIdentifier: '1' } as ServerLook;
+    await refuseMissingPrimary(await cluster().read(), ofOtherCluster, login('disable'), never);
+    await alpha.agent.start();
+    await follow('alpha', standbys);
   });
 
   test('--prepare reopens a standby that nobody promotes', async () => {

@@ -1,17 +1,20 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
+import { equal } from '../../base/equal.ts';
 import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { addressOf } from '../../cluster/members.ts';
+import { missingMembersIn } from '../../cluster/roster.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys, Key, Member } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { senderOf, type ServerLook } from '../../domain/server.ts';
-import type { UrlAddress } from '../../domain/url.ts';
+import { parseUrl, type UrlAddress } from '../../domain/url.ts';
 import { standbyPosition } from '../../manage/postgres/sql/recovery-state.ts';
 import { connect, NoPasswordError } from '../../postgres/connection/client.ts';
 import { ServerError } from '../../postgres/port.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
+import { systemIdentifier } from '../../postgres/sql/system-identifier.ts';
 import type { View } from '../../turn/view.ts';
 
 export interface Login {
@@ -26,33 +29,54 @@ const askMs = 1_000;
  */
 const rejections = /^(28|53|3D|42501|57P03)/;
 
-/** Throws if the standby's upstream answers as a primary. Resolves to its address if it runs, but does not tell its role. */
+/** The servers that this standby streams from, or would try. */
+export function upstreamsOf(look: ServerLook): readonly UrlAddress[] {
+  const sender = senderOf(look);
+  const { upstreamHost: host, upstreamPort: port, otherUpstreams = [] } = look.settings;
+  const all = [sender, host === null || host === '' ? null : { host, port: port ?? 5432 }, ...otherUpstreams];
+  return all.filter((each, at): each is UrlAddress => each !== null && all.findIndex((one) => equal(one, each)) === at);
+}
+
+/** Throws if an upstream of the standby answers as a primary. Resolves to those that run, but do not tell their role. */
 export async function refuseRunningUpstream(
   look: ServerLook,
   { database, credentials }: Login,
   stop: AbortSignal,
-): Promise<UrlAddress | null> {
-  const sender = senderOf(look);
-  if (sender === null) return null;
-  const { host, port } = sender;
-  const answer = await answerOf({ host, port, database }, credentials, stop);
-  if (answer === 'primary')
-    throw new Error(`the primary at ${host}:${port} is still running; stop it first, or use --force`);
-  return answer === 'rejects' ? { host, port } : null;
+): Promise<readonly UrlAddress[]> {
+  const rejecting = upstreamsOf(look).map(async ({ host, port }) => {
+    const answer = await answerOf({ host, port, database }, credentials, stop);
+    if (answer === 'primary')
+      throw new Error(`the primary at ${host}:${port} is still running; stop it first, or use --force`);
+    return answer === 'rejects' ? [{ host, port }] : [];
+  });
+  return (await Promise.all(rejecting)).flat();
 }
 
-/** A standby's upstream can be the standby itself: the first of several hosts, or a virtual address that has moved here. */
+/** A standby's upstream can be the standby itself: one of several hosts, or a virtual address that has moved here. */
 export async function isOwnAddress({ host, port }: UrlAddress, ownPort: number): Promise<boolean> {
   if (port !== ownPort) return false;
   const own = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
-  const found = await lookup(host, { all: true }).catch(() => []);
-  return found.some(({ address }) => own.some((each) => each.address === address));
+  return (await resolved(host)).some((address) => own.some((each) => each.address === address));
+}
+
+async function resolved(host: string): Promise<readonly string[]> {
+  return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
 }
 
 /** Throws unless the keys show that an upstream that rejects the login is a standby. */
-export function refuseUnknownUpstream({ host, port }: UrlAddress, keys: ClusterKeys | null, self: string): void {
+export async function refuseUnknownUpstream(
+  { host, port }: UrlAddress,
+  look: ServerLook,
+  keys: ClusterKeys | null,
+  self: string,
+): Promise<void> {
   const upstream = keys?.members.get(self)?.value?.extras?.upstream ?? '';
-  if (reportedRole(keys?.members.get(upstream)) === 'replica') return;
+  if (equal(senderOf(look), { host, port }) && reportedRole(keys?.members.get(upstream)) === 'replica') return;
+  const addresses = await resolved(host);
+  for (const key of keys?.members.values() ?? []) {
+    const standby = reportedRole(key) === 'replica' ? addressOf(key) : null;
+    if (standby?.port === port && (await resolved(standby.host)).some((each) => addresses.includes(each))) return;
+  }
   throw new Error(
     `the server at ${host}:${port} is still running and rejects the login, so it may be the primary; stop it first, or use --force`,
   );
@@ -82,6 +106,23 @@ export async function refuseOtherPrimary(
   return positions;
 }
 
+/** Throws if the server of a member whose agent is gone runs as a primary. Its address may have passed to another cluster. */
+export async function refuseMissingPrimary(
+  keys: ClusterKeys,
+  look: ServerLook,
+  { database, credentials }: Login,
+  stop: AbortSignal,
+): Promise<void> {
+  await Promise.all(
+    missingMembersIn(keys).map(async ({ name, connUrl }) => {
+      const address = parseUrl(connUrl ?? '');
+      if (address === undefined) return;
+      if ((await ask({ ...address, database }, credentials, stop, look.systemIdentifier)) === 'primary')
+        throw new Error(`${name} is still running as a primary, without its agent; stop it first, or use --force`);
+    }),
+  );
+}
+
 function reportedRole(key: Key<Member> | undefined): Member['role'] | undefined {
   return key?.session == null ? undefined : key.value?.role;
 }
@@ -99,7 +140,13 @@ async function answerOf(address: Address, credentials: Credentials, stop: AbortS
   return bare === 'unclear' ? 'none' : bare;
 }
 
-async function ask(address: Address, credentials: Credentials, stop: AbortSignal): Promise<Answer | 'unclear'> {
+/** With `system`, the primary of another database system does not count. */
+async function ask(
+  address: Address,
+  credentials: Credentials,
+  stop: AbortSignal,
+  system?: string,
+): Promise<Answer | 'unclear'> {
   const limit = withTimeout(stop, askMs);
   try {
     const connection = await connect(
@@ -109,6 +156,7 @@ async function ask(address: Address, credentials: Credentials, stop: AbortSignal
       limit,
     );
     try {
+      if (system !== undefined && (await connection.run(systemIdentifier(), limit)) !== system) return 'none';
       return (await connection.run(standbyPosition(), limit)) ?? 'primary';
     } finally {
       await connection.close();

@@ -33,9 +33,11 @@ import { releaseCaller } from './holder.ts';
 import {
   isOwnAddress,
   keysOrWarning,
+  refuseMissingPrimary,
   refuseOtherPrimary,
   refuseRunningUpstream,
   refuseUnknownUpstream,
+  upstreamsOf,
 } from './other-primary.ts';
 import { skipTarget } from './skip-target.ts';
 
@@ -86,10 +88,18 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       if (foreign !== null)
         throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
       const known = keys ?? options.confirmed;
-      const positions =
-        known === undefined ? new Map<string, Lsn>() : await refuseOtherPrimary(known, name, login, stop);
-      if (rejecting !== null && !(await isOwnAddress(rejecting, postgresql.address.port)))
-        refuseUnknownUpstream(rejecting, keys, name);
+      const [positions] =
+        known === undefined
+          ? [new Map<string, Lsn>()]
+          : await Promise.all([
+              refuseOtherPrimary(known, name, login, stop),
+              refuseMissingPrimary(known, look, login, stop),
+            ]);
+      for (const address of rejecting)
+        if (!(await isOwnAddress(address, postgresql.address.port)))
+          await refuseUnknownUpstream(address, look, keys, name);
+      if (upstreamsOf(look).length === 0 && options.confirmed === undefined)
+        warn('primary_conninfo names no host, so the upstream was not checked for a running primary');
       if (
         keys !== null &&
         options.confirmed === undefined &&

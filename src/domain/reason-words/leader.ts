@@ -86,7 +86,7 @@ export const leaderReasons = {
     `the former leader ${leader} may still accept writes: it stopped fencing during a pause, and has not reported since`,
   former_starts: ({ leader }: Leader) => `waiting for the server of ${leader} to start: it may have the last commits`,
   former_is_primary: ({ leader }: Leader) =>
-    `the server of ${leader} still answers as a primary, although its lease here has ended`,
+    `the server of ${leader} still answers as a primary, although it has lost the leader key`,
   former_streams: ({ leader }: Leader) => `it still receives WAL from ${leader}`,
   former_streams_without_patroni: ({ leader }: Leader) =>
     `it still receives WAL from ${leader}, whose Patroni is gone: start that Patroni, or stop the server`,

@@ -3,6 +3,8 @@ import { primariesIn } from '../../cluster/members.ts';
 import { synchronyIn } from '../../cluster/sync.ts';
 import type { Member } from '../../domain/cluster.ts';
 import type { Reason } from '../../domain/reason.ts';
+import { senderOf } from '../../domain/server.ts';
+import { parseUrl, type UrlAddress } from '../../domain/url.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
 import { configOf, dueRequest, freshLook, hasBidSinceVacant, isPaused, ownUpstream } from '../../turn/select.ts';
 import { usualLeaseMs } from '../../turn/tenure.ts';
@@ -11,6 +13,9 @@ import { boundByEarlierRun } from './failsafe.ts';
 import { hasLeaderRecord } from './no-record.ts';
 import { holderOf, isEvicted, mayLeaseLast } from './seen-lease.ts';
 import { unfencedLeader, wasPrimarySince } from './unfenced.ts';
+
+/** How long the answer of a primary counts while further questions fail, for example under load. */
+const answerCountsMs = 10_000;
 
 /**
  * Why nobody may take the vacant leader key yet (L8); null = any member may. While the former leader's agent is alive, only its
@@ -97,8 +102,13 @@ function lastLeaderLives(view: View): Reason | null {
   if (bound !== null) return bound;
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
+  // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends.
+  const isPatroni = wasPatroni(view);
+  const isUnstopped = pausedUntilMs !== null || unfencedLeader(view) !== null || isPatroni;
+  const isPrimary = !isUnstopped && view.nowMs - (vacant?.formerPrimaryAtMs ?? -Infinity) < answerCountsMs;
+  const answered: Reason | null = isPrimary ? { code: 'former_is_primary', leader: former } : null;
   // A receiver keeps reporting a stream from a dead host.
-  if (isEvicted(view) && !wasPatroni(view)) return null;
+  if (isEvicted(view) && !isPatroni) return answered;
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
   // former leader.
   const isStreaming =
@@ -107,18 +117,31 @@ function lastLeaderLives(view: View): Reason | null {
   const resumedAtMs = isPaused(view) ? null : pausedUntilMs;
   const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);
   const isEarly = view.nowMs - fromMs < usualLeaseMs(view);
-  // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
-  // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
-  // that has voted could still acknowledge them.
-  const isPatroni = wasPatroni(view);
-  const isUnstopped = pausedUntilMs !== null || unfencedLeader(view) !== null || isPatroni;
+  // Such a leader may accept writes for any time. In synchronous mode it acknowledges none of them once its standbys have left it.
+  // With quorum commit, a standby that has voted could still acknowledge them.
   const isUnending =
     isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
   if (isStreaming && isUnending && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };
-  if (isStreaming && !isUnstopped && vacant?.isSenderPrimary === true && standbyClusterOf(view) === null)
-    return { code: 'former_is_primary', leader: former };
-  return isEarly && resumedAtMs !== null ? { code: 'former_may_miss_resume', leader: former } : null;
+  return isEarly && resumedAtMs !== null ? { code: 'former_may_miss_resume', leader: former } : answered;
+}
+
+export interface FormerServer {
+  readonly address: UrlAddress;
+  /** Of this cluster. The address may have passed to a server of another one. */
+  readonly systemIdentifier: string;
+}
+
+/** The server to ask under L8.12; null = none. While the former leader's agent is in this Consul, its bid is awaited instead. */
+export function formerServerToAsk(view: View): FormerServer | null {
+  const [{ keys }, { look }] = [view.consul, view.local];
+  if (view.memory.lead.vacant === null || keys === null || look?.role !== 'standby') return null;
+  const former = formerOf(view);
+  if (former === null || former === view.self.name || keys.members.get(former)?.session != null) return null;
+  if (standbyClusterOf(view) !== null) return null;
+  const listed = parseUrl(keys.roster?.value?.get(former)?.connUrl ?? '');
+  const address = listed ?? ((ownUpstream(view) ?? former) === former ? senderOf(look) : null);
+  return address === null ? null : { address, systemIdentifier: look.systemIdentifier };
 }
 
 /** An agent that started during the vacancy has seen no leader. The key `status` shows which program wrote it last. */

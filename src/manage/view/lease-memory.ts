@@ -5,7 +5,7 @@ import { sessionId } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { ownAfterBeat, ownAfterKeys, ownAfterVoucher } from './own-lease.ts';
 import { seenAfterKeys, seenAfterTime } from './seen-lease.ts';
-import { withSenderRole } from './vacancy.ts';
+import { withFormerRole } from './vacancy.ts';
 
 export function withLeaseEvent(view: View, event: LeaseEvent): View {
   const { own, seen, witness } = view.memory.lead.lease;
@@ -21,8 +21,8 @@ export function withLeaseEvent(view: View, event: LeaseEvent): View {
       return withLease(view, { own: ownAfterBeat(own, event.index, event.fromMs) });
     case 'voucher':
       return keys === null ? view : withLease(view, { own: ownAfterVoucher(own, event, keys) });
-    case 'sender_role':
-      return withSenderRole(view, event.isPrimary);
+    case 'former_role':
+      return withFormerRole(view, event.isPrimary);
     case 'late':
       return view;
   }

@@ -27,7 +27,7 @@ export function withVacancy(view: View): View {
     pausedUntilMs: pausedUntil(view),
     openSinceMs: before?.openSinceMs ?? null,
     isKeyDelayed: before?.isKeyDelayed ?? false,
-    ...(before?.isSenderPrimary === true && view.memory.lead.streamless === null ? { isSenderPrimary: true } : {}),
+    ...(before?.formerPrimaryAtMs == null ? {} : { formerPrimaryAtMs: before.formerPrimaryAtMs }),
     ...readiness(view),
   };
   // The next check needs the vacancy in the view.
@@ -37,9 +37,10 @@ export function withVacancy(view: View): View {
   return openSinceMs === vacant.openSinceMs ? known : withVacant(view, { ...vacant, openSinceMs });
 }
 
-export function withSenderRole(view: View, isSenderPrimary: boolean): View {
+export function withFormerRole(view: View, isPrimary: boolean): View {
   const { vacant } = view.memory.lead;
-  return vacant === null ? view : withVacant(view, { ...vacant, isSenderPrimary });
+  if (vacant === null || (!isPrimary && vacant.formerPrimaryAtMs == null)) return view;
+  return withVacant(view, { ...vacant, formerPrimaryAtMs: isPrimary ? view.nowMs : null });
 }
 
 /** Other members usually meet the same obstacles, so their turns must not run out meanwhile (L3). */

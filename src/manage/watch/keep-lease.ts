@@ -4,8 +4,8 @@ import type { LeaseEvent } from '../../domain/lease.ts';
 import type { Lifeline, ManagedServer } from '../../postgres/managed-port.ts';
 import type { Observation } from '../../turn/observation.ts';
 import type { View } from '../../turn/view.ts';
+import { askFormerServer } from './former-server.ts';
 import { type HeartbeatPorts, keepHeartbeat } from './heartbeat.ts';
-import { askSender } from './sender.ts';
 import { keepWitness, tryLogins, type WitnessPorts } from './witness.ts';
 
 interface LeasePorts extends Omit<HeartbeatPorts & WitnessPorts, 'witness'> {
@@ -36,7 +36,7 @@ export function keepLease(
     keepHeartbeat(views$, ports),
     keepWitness(views$, ports),
     tryLogins(views$, ports),
-    askSender(views$, ports),
+    askFormerServer(views$, ports),
     watchdog$,
   ).pipe(map((event): Observation => ({ kind: 'lease', event, atMs: clock.monotonicMs(), wallMs: clock.wallMs() })));
 }

@@ -1,4 +1,4 @@
-import { decoded, firstOf, parseUrl, portOf, serversIn, urlParts } from '../../domain/url.ts';
+import { decoded, firstOf, parseUrl, portOf, serversIn, type UrlAddress, urlParts } from '../../domain/url.ts';
 
 /**
  * Host and port of a connection string in PostgreSQL's `key = 'value'` form or of a URL (`primary_conninfo` may be
@@ -11,6 +11,18 @@ export function upstreamOf(conninfo: string): { readonly host: string | null; re
   const values = keywordsOf(conninfo);
   const host = firstOf(values.get('host')) ?? firstOf(values.get('hostaddr'));
   return { host, port: portOf(firstOf(values.get('port'))) };
+}
+
+/** Every server that libpq would try for a connection string in either form. It prefers `hostaddr` to `host`. */
+export function serversOf(conninfo: string): readonly UrlAddress[] {
+  const settings = settingsOf(conninfo);
+  const [hosts = [], addresses = [], ports = []] = ['host', 'hostaddr', 'port'].map((name) =>
+    (settings?.get(name) ?? '').split(',').map(firstOf),
+  );
+  return (addresses.length > hosts.length ? addresses : hosts).flatMap((_each, at) => {
+    const host = addresses[at] ?? hosts[at] ?? null;
+    return host === null ? [] : [{ host, port: portOf(ports[ports.length === 1 ? 0 : at] ?? null) ?? 5432 }];
+  });
 }
 
 /** The database that a connection string in either form names; null = it names none. */

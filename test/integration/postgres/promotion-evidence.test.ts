@@ -471,7 +471,7 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       signalProcess((await primary.postmasterPid())!, 'SIGTERM');
       const answer = () =>
         refuseRunningUpstream(look, { database: 'postgres', credentials: superuser }, never).catch(() => 'admitted');
-      await expect.poll(answer, { timeout: 20_000 }).toEqual({ host: '127.0.0.1', port: primary.port });
+      await expect.poll(answer, { timeout: 20_000 }).toEqual([{ host: '127.0.0.1', port: primary.port }]);
     });
   });
 });

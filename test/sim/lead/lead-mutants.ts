@@ -45,7 +45,7 @@ import { noHarmMutants } from './no-harm-mutants.ts';
 import { pauseMutants } from './pause-mutants.ts';
 import { quorumMutants } from './quorum-mutants.ts';
 import { replacedMutants } from './replaced-mutants.ts';
-import { ignoreSender, rescueMutants } from './rescue-mutants.ts';
+import { ignoreFormerServer, rescueMutants } from './rescue-mutants.ts';
 import { restoreMutants } from './restore-mutants.ts';
 import { sidecarMutants } from './sidecar-mutants.ts';
 import { successionMutants } from './succession-mutants.ts';
@@ -141,7 +141,7 @@ export const leadMutants: readonly LeadMutant[] = [
     name: 'L1: nothing stops the server of an agent that is frozen',
     scene: 'leaderFrozen',
     finds: ['two primaries', 'lost write'],
-    breaks: ignoreSender,
+    breaks: ignoreFormerServer,
     sabotage: { lifeline: 'off' },
   },
   {

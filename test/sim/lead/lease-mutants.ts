@@ -7,7 +7,7 @@ import { listsAll, ownAfterVoucher } from '../../../src/manage/view/own-lease.ts
 import { isWitness, mayLeaseLast, mayVouch, wasAbsent, witnessed } from '../../../src/manage/view/seen-lease.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
-import { ignoreSender } from './rescue-mutants.ts';
+import { ignoreFormerServer } from './rescue-mutants.ts';
 
 /** As beside an older agent. The waits of the extended lease would otherwise hide some broken rules. */
 export function basicLease(): void {
@@ -41,7 +41,7 @@ export const leaseMutants: readonly LeadMutant[] = [
     scene: 'sessionDestroyedUnderLongLease',
     finds,
     breaks: () => {
-      ignoreSender();
+      ignoreFormerServer();
       replace(mayLeaseLast, () => () => false);
     },
   },

@@ -1,12 +1,13 @@
 import { rescueIn } from '../../../src/cluster/rescue.ts';
 import { planSyncRestore } from '../../../src/manage/plan/failed-handover.ts';
+import { formerServerToAsk } from '../../../src/manage/view/former-leader.ts';
 import { unrecordedBecause } from '../../../src/manage/view/no-record.ts';
-import { withSenderRole } from '../../../src/manage/view/vacancy.ts';
+import { withFormerRole } from '../../../src/manage/view/vacancy.ts';
 import { replace } from '../breakable.ts';
 import type { LeadMutant } from './lead-mutants.ts';
 
 /** Breaks L8.12. As a last defence against a second primary, that rule also hides the loss of some others. */
-export const ignoreSender = (): void => replace(withSenderRole, () => (view) => view);
+export const ignoreFormerServer = (): void => replace(withFormerRole, () => (view) => view);
 
 export const rescueMutants: readonly LeadMutant[] = [
   {
@@ -29,7 +30,17 @@ export const rescueMutants: readonly LeadMutant[] = [
     name: 'L8.12: the answer of a running primary is ignored',
     scene: 'standbysReturnFromEmptyConsul',
     finds: ['two primaries'],
-    breaks: ignoreSender,
+    breaks: ignoreFormerServer,
+  },
+  {
+    name: 'L8.12: only the sender of a stream is asked',
+    scene: 'standbysBootBesideUnfencedPrimary',
+    finds: ['two primaries'],
+    breaks: () =>
+      replace(
+        formerServerToAsk,
+        (real) => (view) => (view.local.look?.receiver?.status === 'streaming' ? real(view) : null),
+      ),
   },
   {
     name: 'L2.11: status prints no command',

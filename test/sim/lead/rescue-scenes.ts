@@ -1,5 +1,7 @@
 // An empty Consul is not permission to lead (L2.3), and one command ends a wait (L2.11).
 
+import { wantedRoster } from '../../../src/cluster/roster.ts';
+import { encodeRoster } from '../../../src/consul/codec/records.ts';
 import { simKeys } from '../sim-agent.ts';
 import { SimConsul } from '../sim-consul.ts';
 import {
@@ -121,6 +123,24 @@ export const rescueScenes = {
     },
     endsWith: (world) => () =>
       world.members.some(({ otherConsul }) => otherConsul !== undefined) ? 'no member led in the empty Consul' : null,
+  },
+  /** Nothing stops the leader's server. Its standbys come back without a stream, and only the roster has its address. */
+  standbysBootBesideUnfencedPrimary: {
+    config: { ttl: 30, synchronousMode: 'off' },
+    hasSlots: false,
+    lastsMs: 130_000,
+    happens: (world) => {
+      const leader = leaderOf(world)!;
+      const value = encodeRoster(wantedRoster(leader.agent!.turn!.view.consul.keys!, new Map()));
+      world.consul.state.transact(null, [{ verb: 'cas', key: simKeys.roster, value, index: 0 }]);
+      leader.lifeline.forget();
+      world.killAgent(leader);
+      const standbys = othersThan(world, leader);
+      for (const standby of standbys) world.time.in(1_000, () => world.killHost(standby));
+      boot(world, standbys, 5_000, () => 0);
+      world.time.in(100_000, () => world.startAgent(leader));
+    },
+    endsWith: (world) => () => (leaderOf(world) === null ? 'no server accepts writes' : null),
   },
   /** Its agent has never seen its server run. */
   newCopyOutlivesLeaderAndConsul: {

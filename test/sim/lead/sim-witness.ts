@@ -41,11 +41,13 @@ export function simWitness({
       };
       time.in(tripMs * random.next(), deliver, false);
     },
-    async isPrimary({ host: name }) {
+    async primaryAt({ host: name }) {
       await new Promise<void>((resolve) => time.in(tripMs, () => toLiving(process, resolve)));
-      const sender = cluster.hosts.get(name);
-      if (sender === undefined || !reaches(sender)) throw unanswered();
-      return sender.server.role === 'primary';
+      const former = cluster.hosts.get(name);
+      if (former === undefined || cluster.areApart(host.server, former.server)) throw unanswered();
+      if (former.server.state === 'down') throw new ServerError('connection refused', 'not_running', null);
+      if (!answers(former)) throw unanswered();
+      return former.server.role === 'primary' ? former.systemIdentifier : null;
     },
     async connections() {
       if (!answers(host) || host.faults.refusesLogins) throw unanswered();

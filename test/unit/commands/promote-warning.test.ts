@@ -2,6 +2,8 @@ import { describe, expect, test, vi } from 'vitest';
 import { confirmIfBehind } from '../../../src/commands/promote/better-standby.ts';
 import { isOwnAddress, keysOrWarning, refuseUnknownUpstream } from '../../../src/commands/promote/other-primary.ts';
 import { ConsulError } from '../../../src/consul/port.ts';
+import type { ClusterKeys } from '../../../src/domain/cluster.ts';
+import type { UrlAddress } from '../../../src/domain/url.ts';
 import { aKey, aMember, aStandbyLook, sessionOf, someKeys } from '../../support/turns.ts';
 
 test.each([
@@ -20,10 +22,16 @@ function keysWith(gamma: Parameters<typeof aMember>[1], upstream = 'alpha') {
   return someKeys({ members: new Map(members.map(([name, one]) => [name, aKey(one, { session: sessionOf(name) })])) });
 }
 
-test('an upstream that rejects the login counts as a primary, unless its agent reports a standby', () => {
+test('an upstream that rejects the login counts as a primary, unless its agent reports a standby', async () => {
+  const [sender, other] = [5433, 5434].map((port) => ({ host: '127.0.0.1', port })) as [UrlAddress, UrlAddress];
+  const settings = { ...aStandbyLook().settings, upstreamHost: sender.host, upstreamPort: sender.port };
+  const check = (address: UrlAddress, keys: ClusterKeys | null) =>
+    refuseUnknownUpstream(address, aStandbyLook({ receiver: null, settings }), keys, 'beta');
   for (const keys of [null, keysWith({}), keysWith({}, 'absent')])
-    expect(() => refuseUnknownUpstream({ host: 'db', port: 5432 }, keys, 'beta')).toThrow('db:5432 is still running');
-  expect(() => refuseUnknownUpstream({ host: 'db', port: 5432 }, keysWith({}, 'gamma'), 'beta')).not.toThrow();
+    await expect(check(sender, keys)).rejects.toThrow('127.0.0.1:5433 is still running');
+  await check(sender, keysWith({}, 'gamma'));
+  await expect(check(other, keysWith({}, 'gamma'))).rejects.toThrow('127.0.0.1:5434 is still running');
+  await check(other, keysWith({ connUrl: 'postgres://localhost:5434/postgres' }));
 });
 
 test('an upstream is the standby itself only with its port and one of its addresses', async () => {

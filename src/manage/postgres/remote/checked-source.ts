@@ -1,12 +1,11 @@
-import * as z from 'zod';
 import type { DataSource, SourceIdentity } from '../../../domain/source.ts';
 import { connect, type Connection } from '../../../postgres/connection/client.ts';
 import { isReadOnly } from '../../../postgres/connection/read-only.ts';
-import { oneRow, type Statement } from '../../../postgres/connection/statement.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { ServerError } from '../../../postgres/port.ts';
 import { identifySystem } from '../../../postgres/sql/identify-system.ts';
 import { walEnd } from '../../../postgres/sql/read-wal.ts';
+import { systemIdentifier } from '../../../postgres/sql/system-identifier.ts';
 import { replicationRole } from '../conf/upstream-conf.ts';
 import { oneSource } from './one-source.ts';
 
@@ -74,14 +73,4 @@ async function byReplication(connection: Connection, signal: AbortSignal): Promi
   const system = await connection.run(identifySystem(), signal);
   const isPrimary = !(await connection.run(isReadOnly(), signal));
   return { systemIdentifier: system.systemIdentifier, primaryTimeline: isPrimary ? system.timeline : null };
-}
-
-/** For a connection on which `IDENTIFY_SYSTEM` is not available. */
-function systemIdentifier(): Statement<string> {
-  return {
-    verb: 'read the system identifier',
-    text: 'SELECT system_identifier::pg_catalog.text AS identifier FROM pg_catalog.pg_control_system()',
-    values: [],
-    read: (rows) => oneRow(z.object({ identifier: z.string() }))(rows).identifier,
-  };
 }

@@ -38,10 +38,11 @@ export function createWitness(latest: () => ManagedServerSettings): WitnessPort 
     );
   };
   return {
-    async isPrimary(server, signal) {
+    async primaryAt(server, signal) {
       const connection = await logIn(server, 'slotkeeper', signal);
       try {
-        return !(await connection.run(isReadOnly(), signal));
+        if (await connection.run(isReadOnly(), signal)) return null;
+        return (await connection.run(identifySystem(), signal)).systemIdentifier;
       } finally {
         void connection.close();
       }

@@ -9,7 +9,13 @@ import {
   type ServerSettings,
 } from '../../../domain/server.ts';
 import type { LogicalSlot, PhysicalSlot, Slot } from '../../../domain/slot.ts';
-import { databaseOf, hasPassword, upstreamOf, settingsOf as wordsOf } from '../../../postgres/connection/conninfo.ts';
+import {
+  databaseOf,
+  hasPassword,
+  serversOf,
+  upstreamOf,
+  settingsOf as wordsOf,
+} from '../../../postgres/connection/conninfo.ts';
 import type { LookRow, SlotRow } from '../../../postgres/sql/look.ts';
 import { parseReserve } from '../../../postgres/sql/wal-reserve.ts';
 import type { FilesAt } from './slot-files-on-disk.ts';
@@ -77,6 +83,7 @@ export function restartPositions(row: LookRow): readonly Lsn[] {
 function settingsOf(row: LookRow['settings']): ServerSettings {
   const { primaryConninfo: conninfo, failoverSlotsExtension: extension, maxSlotWalKeepBytes: keepBytes } = row;
   const upstream = conninfo === null ? null : upstreamOf(conninfo);
+  const others = serversOf(conninfo ?? '').filter(({ host }, at) => at > 0 || host !== upstream?.host);
   const sslMode = wordsOf(conninfo ?? '')?.get('sslmode');
   const walReserve = parseReserve(row.walReserve ?? '');
   // PostgreSQL's word for "unlimited" is -1.
@@ -94,6 +101,7 @@ function settingsOf(row: LookRow['settings']): ServerSettings {
     restoresFromArchive: row.restoreCommand,
     upstreamHost: upstream?.host ?? null,
     upstreamPort: upstream?.port ?? null,
+    ...(others.length === 0 ? {} : { otherUpstreams: others }),
     upstreamDatabase: conninfo === null ? null : databaseOf(conninfo),
     conninfoHasPassword: conninfo !== null && hasPassword(conninfo),
     ...(sslMode === undefined ? {} : { conninfoSslMode: sslMode }),

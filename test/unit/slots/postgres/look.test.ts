@@ -89,6 +89,19 @@ describe('the settings in a look', () => {
     expect(settingsOf({ maxSlotWalKeepBytes: bytes }).maxSlotWalKeepBytes).toBe(wanted);
   });
 
+  test.each([
+    ['host=a port=5433', undefined],
+    ['hostaddr=10.0.0.1', undefined],
+    ['service=up', undefined],
+    ['host=a,b port=5433', [{ host: 'b', port: 5433 }]],
+    ['host=a,b port=5433,', [{ host: 'b', port: 5432 }]],
+    ['postgresql://a:5433,[::1]:5434/app', [{ host: '::1', port: 5434 }]],
+    ['host=a hostaddr=10.0.0.1', [{ host: '10.0.0.1', port: 5432 }]],
+    ['host=a,b hostaddr=,10.0.0.2 port=1,2', [{ host: '10.0.0.2', port: 2 }]],
+  ])('of the further servers that libpq would try for %s', (primaryConninfo, wanted) => {
+    expect(settingsOf({ primaryConninfo }).otherUpstreams).toEqual(wanted);
+  });
+
   test('of the upstream: nothing of it but host, port, database, and whether it holds a password', () => {
     const looked = settingsOf({ primaryConninfo: 'host=db1 port=5433 user=rep password=hunter2 dbname=app' });
     expect(looked).toMatchObject({ upstreamHost: 'db1', upstreamPort: 5433, upstreamDatabase: 'app' });

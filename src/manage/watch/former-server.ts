@@ -1,0 +1,40 @@
+import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, switchMap, timer } from 'rxjs';
+import { equal } from '../../base/equal.ts';
+import type { LeaseEvent } from '../../domain/lease.ts';
+import type { WitnessPort } from '../../postgres/managed-port.ts';
+import { ServerError } from '../../postgres/port.ts';
+import type { View } from '../../turn/view.ts';
+import { type FormerServer, formerServerToAsk } from '../view/former-leader.ts';
+import { attempt } from './attempt.ts';
+import type { WitnessPorts } from './witness.ts';
+
+const askEveryMs = 1_000;
+const answerMs = 3_000;
+
+/**
+ * Asks the former leader's server whether it is a primary, while the leader key stays vacant (L8.12). A lease that has ended in
+ * this Consul does not stop a leader that renews one in another, or whose lifeline is gone.
+ */
+export function askFormerServer(
+  views$: Observable<View>,
+  { witness, clock }: Pick<WitnessPorts, 'clock'> & { readonly witness: Pick<WitnessPort, 'primaryAt'> },
+): Observable<LeaseEvent> {
+  const isPrimary = async ({ address, systemIdentifier }: FormerServer, signal: AbortSignal): Promise<boolean> => {
+    try {
+      return (await witness.primaryAt(address, signal)) === systemIdentifier;
+    } catch (error) {
+      if (error instanceof ServerError && error.trouble === 'not_running') return false;
+      throw error;
+    }
+  };
+  const answers$ = (server: FormerServer): Observable<boolean> =>
+    timer(0, askEveryMs, clock.scheduler).pipe(
+      exhaustMap(() => attempt(clock, answerMs, (signal) => isPrimary(server, signal))),
+    );
+  return views$.pipe(
+    map(formerServerToAsk),
+    distinctUntilChanged<FormerServer | null>(equal),
+    switchMap((server) => (server === null ? EMPTY : answers$(server))),
+    map((answer): LeaseEvent => ({ kind: 'former_role', isPrimary: answer })),
+  );
+}
