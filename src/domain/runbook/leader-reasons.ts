@@ -164,8 +164,8 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   former_is_primary: {
     means:
-      "The former leader's server is normally stopped before its lease ends. If the wait lasts longer, its agent uses another Consul, or both its agent and its lifeline hang or are gone.",
-    toDo: 'Restart the agent on that host, with the Consul of the other members; kill it and its lifeline first if they hang. If you cannot, stop the agent, which would start the server again, and then the server. Commits that no standby has received are then lost.',
+      "The former leader's server is normally stopped before its lease ends. If the wait lasts longer, its agent uses another Consul, both its agent and its lifeline hang or are gone, or its Patroni was killed.",
+    toDo: 'Restart the agent or Patroni on that host, with the Consul of the other members. Kill an agent or lifeline that hangs. If that is not possible, stop the agent, which would start the server again, and then the server. Commits that no standby has received are then lost.',
   },
   former_streams: {
     means:

@@ -102,11 +102,16 @@ function lastLeaderLives(view: View): Reason | null {
   if (bound !== null) return bound;
   const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
   if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
-  // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends.
+  // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
+  // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
+  // that has voted could still acknowledge them.
   const isPatroni = wasPatroni(view);
   const isUnstopped = pausedUntilMs !== null || unfencedLeader(view) !== null || isPatroni;
-  const isPrimary = !isUnstopped && view.nowMs - (vacant?.formerPrimaryAtMs ?? -Infinity) < answerCountsMs;
-  const answered: Reason | null = isPrimary ? { code: 'former_is_primary', leader: former } : null;
+  const isUnending =
+    isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
+  const isPrimary = view.nowMs - (vacant?.formerPrimaryAtMs ?? -Infinity) < answerCountsMs;
+  const isAwaited = isPrimary && (!isUnstopped || (isUnending && !isForced(view)));
+  const answered: Reason | null = isAwaited ? { code: 'former_is_primary', leader: former } : null;
   // A receiver keeps reporting a stream from a dead host.
   if (isEvicted(view) && !isPatroni) return answered;
   // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
@@ -117,10 +122,6 @@ function lastLeaderLives(view: View): Reason | null {
   const resumedAtMs = isPaused(view) ? null : pausedUntilMs;
   const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);
   const isEarly = view.nowMs - fromMs < usualLeaseMs(view);
-  // Such a leader may accept writes for any time. In synchronous mode it acknowledges none of them once its standbys have left it.
-  // With quorum commit, a standby that has voted could still acknowledge them.
-  const isUnending =
-    isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
   if (isStreaming && isUnending && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
   if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };
   return isEarly && resumedAtMs !== null ? { code: 'former_may_miss_resume', leader: former } : answered;

@@ -6,6 +6,7 @@ import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { LeaseRecord } from '../../../../src/domain/lease.ts';
 import { ownBid } from '../../../../src/manage/plan/race.ts';
 import { unfencedLeader } from '../../../../src/manage/view/unfenced.ts';
+import { withFormerRole } from '../../../../src/manage/view/vacancy.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
   aDisk,
@@ -203,6 +204,17 @@ test('a member with more data that has not read of the resume yet is not overtak
   const members = new Map([...membersKey('beta'), ['gamma', gamma]]);
   const view = beta({ members }, { lead: { vacant: { openSinceMs: nowMs - 5_000 } } });
   expect(holdOf(view, 'leader key')).toBe('it ranks behind gamma');
+});
+
+test('a standby without a stream waits for the server of a killed Patroni until 10 s after its last answer', () => {
+  const view = withLead(beta({ status: aKey(aStatus({ extras: null })) }, { look: { receiver: null } }), {
+    lastLeader: null,
+  });
+  const answered = (agoMs: number): View =>
+    withLead(view, { vacant: { ...view.memory.lead.vacant!, formerPrimaryAtMs: view.nowMs - agoMs } });
+  expect(holdOf(answered(9_000), 'leader key')).toMatch(/still answers as a primary/);
+  expect(acquires(answered(10_000))).toBe(true);
+  expect(acquires(withFormerRole(answered(0), false))).toBe(true);
 });
 
 test('a restarted agent does not replace a killed Patroni whose server sends WAL', () => {
