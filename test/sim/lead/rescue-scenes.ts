@@ -137,8 +137,9 @@ export const rescueScenes = {
       world.killAgent(leader);
       const standbys = othersThan(world, leader);
       for (const standby of standbys) world.time.in(1_000, () => world.killHost(standby));
-      boot(world, standbys, 5_000, () => 0);
-      world.time.in(100_000, () => world.startAgent(leader));
+      // The leader key is vacant by then. A new agent waits for the longest lease and then for `ttl`, 70 s in all.
+      boot(world, standbys, 35_000, () => 0);
+      world.time.in(115_000, () => world.startAgent(leader));
     },
     endsWith: (world) => () => (leaderOf(world) === null ? 'no server accepts writes' : null),
   },
