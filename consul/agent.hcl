@@ -39,6 +39,12 @@ acl {
 #   raft_multiplier = 1
 # }
 
+# On the servers only, with their number. Otherwise a server that is cut off for a few seconds can be removed, and its host is then
+# without Consul for up to a minute. This is read only when the datacenter is created; see docs/lease.md for an existing one.
+# autopilot {
+#   min_quorum = 3
+# }
+
 limits {
   # Each slotkeeper agent holds one blocking read; Consul's default of 200 connections per client is enough.
   http_max_conns_per_client = 200

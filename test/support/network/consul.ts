@@ -170,7 +170,7 @@ export class LabConsul {
   }
 
   #configOf(host: Host): Readonly<Record<string, unknown>> {
-    const { secure, byName, raftMultiplier } = this.#options;
+    const { secure, byName, raftMultiplier, keepsConsulServers } = this.#options;
     const isServer = this.servers.includes(host);
     const socket = `unix://${this.#network.path(host, 'consul.sock')}`;
     const plain = {
@@ -184,6 +184,7 @@ export class LabConsul {
       retry_interval: '2s',
       ...(isServer ? { server: true, bootstrap_expect: 3 } : {}),
       ...(raftMultiplier === null ? {} : { performance: { raft_multiplier: raftMultiplier } }),
+      ...(keepsConsulServers ? { autopilot: { min_quorum: 3 } } : {}),
     };
     if (!secure) return plain;
     const token = this.#managementToken;

@@ -41,6 +41,8 @@ export interface LabOptions {
   readonly dcs: Readonly<Record<string, unknown>>;
   /** Consul's `raft_multiplier`; null leaves the default. */
   readonly raftMultiplier: number | null;
+  /** Sets Consul's `min_quorum`, so that its autopilot does not remove a server that is cut off. */
+  readonly keepsConsulServers: boolean;
 }
 
 export const defaultOptions: LabOptions = {
@@ -61,4 +63,5 @@ export const defaultOptions: LabOptions = {
   pace: { pauseMs: 100, retryMs: 250 },
   dcs: {},
   raftMultiplier: null,
+  keepsConsulServers: false,
 };

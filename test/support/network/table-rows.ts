@@ -28,6 +28,12 @@ export const tableRows: readonly TableRow[] = [
   { name: 'power-off-both', event: 'that host also led Consul', scenario: 'power-off-both' },
   { name: 'consul-election', event: 'Consul elects a leader', scenario: 'consul-leader-off' },
   { name: 'cut-off', event: 'the leader is cut off for 8 s', scenario: 'blip:8' },
+  {
+    name: 'cut-off-min-quorum',
+    event: "the same, with Consul's min_quorum",
+    scenario: 'blip:8',
+    options: { keepsConsulServers: true },
+  },
   { name: 'loss', event: '20% packet loss for 45 s', scenario: 'loss:20:45' },
   { name: 'standby-off', event: "the synchronous standby's host dies", scenario: 'standby-off', options: synchronous },
   {
