@@ -156,6 +156,10 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow('alpha is still running as a primary');
     const ofOtherCluster = { systemIdentifier: '1' } as ServerLook;
     await refuseMissingPrimary(await cluster().read(), ofOtherCluster, login('disable'), never);
+    const stranger = { ...login('disable'), database: 'absent' };
+    await expect(refuseMissingPrimary(await cluster().read(), ofOtherCluster, stranger, never)).rejects.toThrow(
+      'alpha is still running and rejects the login',
+    );
     await alpha.agent.start();
     await follow('alpha', standbys);
   });

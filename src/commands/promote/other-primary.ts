@@ -12,7 +12,7 @@ import { senderOf, type ServerLook } from '../../domain/server.ts';
 import { parseUrl, type UrlAddress } from '../../domain/url.ts';
 import { standbyPosition } from '../../manage/postgres/sql/recovery-state.ts';
 import { connect, NoPasswordError } from '../../postgres/connection/client.ts';
-import { ServerError } from '../../postgres/port.ts';
+import { isRejection, ServerError } from '../../postgres/port.ts';
 import type { Address, Credentials } from '../../postgres/settings.ts';
 import { systemIdentifier } from '../../postgres/sql/system-identifier.ts';
 import type { View } from '../../turn/view.ts';
@@ -23,11 +23,6 @@ export interface Login {
 }
 
 const askMs = 1_000;
-/**
- * The SQLSTATEs with which a running server rejects a connection. They include 57P03, because existing sessions can still commit
- * during a smart shutdown.
- */
-const rejections = /^(28|53|3D|42501|57P03)/;
 
 /** The servers that this standby streams from, or would try. */
 export function upstreamsOf(look: ServerLook): readonly UrlAddress[] {
@@ -106,7 +101,7 @@ export async function refuseOtherPrimary(
   return positions;
 }
 
-/** Throws if the server of a member whose agent is gone runs as a primary. Its address may have passed to another cluster. */
+/** Throws if the server of a member whose agent is gone may run as a primary. Its address may have passed to another cluster. */
 export async function refuseMissingPrimary(
   keys: ClusterKeys,
   look: ServerLook,
@@ -117,8 +112,13 @@ export async function refuseMissingPrimary(
     missingMembersIn(keys).map(async ({ name, connUrl }) => {
       const address = parseUrl(connUrl ?? '');
       if (address === undefined) return;
-      if ((await ask({ ...address, database }, credentials, stop, look.systemIdentifier)) === 'primary')
-        throw new Error(`${name} is still running as a primary, without its agent; stop it first, or use --force`);
+      const answer = await ask({ ...address, database }, credentials, stop, look.systemIdentifier);
+      if (answer !== 'primary' && answer !== 'rejects') return;
+      const state =
+        answer === 'primary' ? 'as a primary, without its agent' : 'and rejects the login, so it may be the primary';
+      throw new Error(
+        `${name} is still running ${state}; stop it first, or use forget-member if the server at ${address.host}:${address.port} is not that member`,
+      );
     }),
   );
 }
@@ -164,7 +164,7 @@ async function ask(
   } catch (error) {
     stop.throwIfAborted();
     if (!(error instanceof ServerError)) return 'none';
-    if (error.cause instanceof NoPasswordError || rejections.test(error.sqlstate ?? '')) return 'rejects';
+    if (error.cause instanceof NoPasswordError || isRejection(error)) return 'rejects';
     return error.trouble === 'other' ? 'unclear' : 'none';
   }
 }

@@ -1,8 +1,8 @@
-import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, switchMap, timer } from 'rxjs';
+import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, scan, switchMap, timer } from 'rxjs';
 import { equal } from '../../base/equal.ts';
 import type { LeaseEvent } from '../../domain/lease.ts';
 import type { WitnessPort } from '../../postgres/managed-port.ts';
-import { ServerError } from '../../postgres/port.ts';
+import { isRejection, ServerError } from '../../postgres/port.ts';
 import type { View } from '../../turn/view.ts';
 import { type FormerServer, formerServerToAsk } from '../view/former-leader.ts';
 import { attempt } from './attempt.ts';
@@ -19,10 +19,15 @@ export function askFormerServer(
   views$: Observable<View>,
   { witness, clock }: Pick<WitnessPorts, 'clock'> & { readonly witness: Pick<WitnessPort, 'primaryAt'> },
 ): Observable<LeaseEvent> {
-  const isPrimary = async ({ address, systemIdentifier }: FormerServer, signal: AbortSignal): Promise<boolean> => {
+  /** Null = it rejects the login, and so keeps the role that it last had. */
+  const isPrimary = async (
+    { address, systemIdentifier }: FormerServer,
+    signal: AbortSignal,
+  ): Promise<boolean | null> => {
     try {
       return (await witness.primaryAt(address, signal)) === systemIdentifier;
     } catch (error) {
+      if (error instanceof ServerError && isRejection(error)) return null;
       if (error instanceof ServerError && error.trouble === 'not_running') return false;
       throw error;
     }
@@ -30,6 +35,7 @@ export function askFormerServer(
   const answers$ = (server: FormerServer): Observable<boolean> =>
     timer(0, askEveryMs, clock.scheduler).pipe(
       exhaustMap(() => attempt(clock, answerMs, (signal) => isPrimary(server, signal))),
+      scan((last, answer) => answer ?? last, false),
     );
   return views$.pipe(
     map(formerServerToAsk),
