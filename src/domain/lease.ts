@@ -138,8 +138,8 @@ export type LeaseEvent =
   | { readonly kind: 'vouching' }
   /** The leader's heartbeat is overdue. */
   | { readonly kind: 'late' }
-  /** The former leader's server has told its role, or its port is closed. */
-  | { readonly kind: 'former_role'; readonly isPrimary: boolean }
+  /** The former leader's server has told its role, or its port is closed. Null = it rejects the login, and so keeps its role. */
+  | { readonly kind: 'former_role'; readonly isPrimary: boolean | null }
   | { readonly kind: 'watchdog'; readonly needs: WatchdogNeeds | null };
 
 /** A witness's connection to the leader's server. */

@@ -1,7 +1,7 @@
 import { chmod, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
 import { copyBuild } from '../support/build-copy.ts';
 import { timeoutMs, untilLeads, untilNoProblem, untilProblem } from '../support/cluster-state.ts';
@@ -30,10 +30,13 @@ async function withoutLifeline(
 describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
   const cluster = useCluster({ members: oneStandby, ha: 'manage', major: postgres!.major });
 
-  test('is reported, bars a standby from leading, and lets a primary run and switch over', async () => {
+  beforeAll(async () => {
     await chmod(folder, 0o755);
     const program = await copyBuild(slotkeeperScript(), folder);
     await Promise.all(['alpha', 'beta'].map((name) => cluster().member(name).agent.start(program)));
+  });
+
+  test('is reported, bars a standby from leading, and lets a primary run and switch over', async () => {
     const old = cluster().member(await untilWhole(cluster()));
     const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');
     const health = () => expect.poll(() => slotkeeper(old, 'status', '--check').catch(String), { timeout: timeoutMs });
@@ -80,13 +83,24 @@ describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
       await expect.poll(() => next.agent.log(), { timeout: timeoutMs }).toContain('still answers as a primary');
       // The next agent starts its server without an upstream, and has never seen the leader's member key.
       await next.agent.stop();
-      const logged = (await next.agent.log()).length;
+      let logged = (await next.agent.log()).length;
       await next.agent.start();
       const newLog = async () => (await next.agent.log()).slice(logged);
       await expect.poll(newLog, { timeout: timeoutMs }).toContain('still answers as a primary');
       const status = () => slotkeeper(next, 'status').catch(String);
       await expect.poll(status, { timeout: timeoutMs }).toContain('still answers as a primary');
       expect(await next.server.isInRecovery()).toBe(true);
+      // In a smart shutdown the server rejects the next agent from the start, while an open session can still commit.
+      await next.agent.stop();
+      await old.server.withClient(async (client) => {
+        process.kill((await old.server.postmasterPid())!, 'SIGTERM');
+        await expect.poll(() => old.server.query('SELECT 1').catch(String), { timeout: timeoutMs }).toMatch(/shutting/);
+        logged = (await next.agent.log()).length;
+        await next.agent.start();
+        await expect.poll(newLog, { timeout: timeoutMs }).toMatch(/still answers as a primary|promoted/);
+        await client.query('CREATE TABLE written_in_shutdown ()');
+        expect(await next.server.isInRecovery()).toBe(true);
+      });
       await old.server.kill();
       await untilLeads(cluster(), next.name);
     } finally {

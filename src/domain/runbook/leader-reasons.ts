@@ -164,7 +164,7 @@ export const leaderReasonEntries: Readonly<Record<LeaderReasonCode, Entry>> = {
   },
   former_is_primary: {
     means:
-      "The former leader's server is normally stopped before its lease ends. If the wait lasts longer, its agent uses another Consul, both its agent and its lifeline hang or are gone, or its Patroni was killed. A restored copy that runs as a primary at that address has the same effect: stop it, and start no agent on it.",
+      "The former leader's server is normally stopped before its lease ends. If the wait lasts longer, its agent uses another Consul, both its agent and its lifeline hang or are gone, or its Patroni was killed. A server that is shutting down or out of connections counts as a primary. A restored copy that runs as a primary at that address has the same effect: stop it, and start no agent on it.",
     toDo: 'Restart the agent or Patroni on that host, with the Consul of the other members. Kill an agent or lifeline that hangs. If that is not possible, stop the agent, which would start the server again, and then the server in fast mode. Commits that no standby has received can be lost in either case.',
   },
   former_streams: {

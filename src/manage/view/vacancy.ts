@@ -37,10 +37,10 @@ export function withVacancy(view: View): View {
   return openSinceMs === vacant.openSinceMs ? known : withVacant(view, { ...vacant, openSinceMs });
 }
 
-export function withFormerRole(view: View, isPrimary: boolean): View {
+export function withFormerRole(view: View, isPrimary: boolean | null): View {
   const { vacant } = view.memory.lead;
-  if (vacant === null || (!isPrimary && vacant.formerPrimaryAtMs == null)) return view;
-  return withVacant(view, { ...vacant, formerPrimaryAtMs: isPrimary ? view.nowMs : null });
+  if (vacant === null || (isPrimary !== true && vacant.formerPrimaryAtMs == null)) return view;
+  return withVacant(view, { ...vacant, formerPrimaryAtMs: isPrimary === false ? null : view.nowMs });
 }
 
 /** Other members usually meet the same obstacles, so their turns must not run out meanwhile (L3). */

@@ -1,4 +1,4 @@
-import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, scan, switchMap, timer } from 'rxjs';
+import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, switchMap, timer } from 'rxjs';
 import { equal } from '../../base/equal.ts';
 import type { LeaseEvent } from '../../domain/lease.ts';
 import type { WitnessPort } from '../../postgres/managed-port.ts';
@@ -19,7 +19,6 @@ export function askFormerServer(
   views$: Observable<View>,
   { witness, clock }: Pick<WitnessPorts, 'clock'> & { readonly witness: Pick<WitnessPort, 'primaryAt'> },
 ): Observable<LeaseEvent> {
-  /** Null = it rejects the login, and so keeps the role that it last had. */
   const isPrimary = async (
     { address, systemIdentifier }: FormerServer,
     signal: AbortSignal,
@@ -27,15 +26,14 @@ export function askFormerServer(
     try {
       return (await witness.primaryAt(address, signal)) === systemIdentifier;
     } catch (error) {
-      if (error instanceof ServerError && isRejection(error)) return null;
+      if (error instanceof ServerError && isRejection(error)) return isFullOrStopping(error) ? true : null;
       if (error instanceof ServerError && error.trouble === 'not_running') return false;
       throw error;
     }
   };
-  const answers$ = (server: FormerServer): Observable<boolean> =>
+  const answers$ = (server: FormerServer): Observable<boolean | null> =>
     timer(0, askEveryMs, clock.scheduler).pipe(
       exhaustMap(() => attempt(clock, answerMs, (signal) => isPrimary(server, signal))),
-      scan((last, answer) => answer ?? last, false),
     );
   return views$.pipe(
     map(formerServerToAsk),
@@ -43,4 +41,12 @@ export function askFormerServer(
     switchMap((server) => (server === null ? EMPTY : answers$(server))),
     map((answer): LeaseEvent => ({ kind: 'former_role', isPrimary: answer })),
   );
+}
+
+/**
+ * Such a server may be a primary that has never answered this agent. Other rejections count only after an answer, because a wrong
+ * password or the recovery of a fenced server would prevent the failover. Only the message tells a shutdown from a recovery.
+ */
+function isFullOrStopping({ sqlstate, message }: ServerError): boolean {
+  return sqlstate === '53300' || message.includes('the database system is shutting down');
 }

@@ -1,5 +1,6 @@
 import { lastValueFrom, of, takeUntil, timer, toArray } from 'rxjs';
 import { expect, test } from 'vitest';
+import { withFormerRole } from '../../../../src/manage/view/vacancy.ts';
 import { askFormerServer } from '../../../../src/manage/watch/former-server.ts';
 import { ServerError } from '../../../../src/postgres/port.ts';
 import { joined, managed, membersKey, term, vacantKeys } from '../../../support/lead.ts';
@@ -9,6 +10,8 @@ import { VirtualRun } from '../../agent/watch/virtual.ts';
 const failures = {
   stopping: new ServerError('the database system is shutting down', 'other', '57P03'),
   full: new ServerError('too many clients', 'other', '53300'),
+  starting: new ServerError('the database system is starting up', 'starting', '57P03'),
+  password: new ServerError('password authentication failed', 'refused', '28P01'),
   closed: new ServerError('connection refused', 'not_running', null),
   silent: new Error('no answer'),
 };
@@ -16,7 +19,7 @@ const failures = {
 /** The roles that a standby derives from one reply a second. */
 async function rolesAfter(...replies: readonly ('primary' | keyof typeof failures)[]): Promise<readonly boolean[]> {
   const run = new VirtualRun();
-  const view = managed('beta', {
+  let view = managed('beta', {
     keys: vacantKeys({ members: membersKey('beta') }),
     lead: joined({ vacant: { sinceMs: nowMs, after: term } }),
   });
@@ -31,19 +34,20 @@ async function rolesAfter(...replies: readonly ('primary' | keyof typeof failure
     defaultValue: [],
   });
   await run.until(endMs);
-  return (await events).map((event) => event.kind === 'former_role' && event.isPrimary);
+  return (await events).map((event) => {
+    if (event.kind === 'former_role') view = withFormerRole(view, event.isPrimary);
+    return view.memory.lead.vacant?.formerPrimaryAtMs != null;
+  });
 }
 
 test('a primary that rejects logins counts as one until its port is closed', async () => {
-  expect(await rolesAfter('primary', 'full', 'stopping', 'closed', 'stopping')).toEqual([
-    true,
-    true,
-    true,
-    false,
-    false,
-  ]);
+  expect(await rolesAfter('primary', 'password', 'closed', 'starting')).toEqual([true, true, false, false]);
 });
 
-test('silence does not renew the answer, and a rejection alone shows no primary', async () => {
-  expect(await rolesAfter('stopping', 'primary', 'silent')).toEqual([false, true]);
+test.each(['stopping', 'full'] as const)('a server that is %s counts as a primary at once', async (reply) => {
+  expect(await rolesAfter(reply, 'closed')).toEqual([true, false]);
+});
+
+test('silence does not renew the answer, and a recovery or a refused login alone shows no primary', async () => {
+  expect(await rolesAfter('starting', 'password', 'primary', 'silent')).toEqual([false, false, true]);
 });
