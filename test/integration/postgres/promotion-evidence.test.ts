@@ -242,6 +242,18 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       expect(await obstacles()).toEqual([]);
     });
 
+    test('is the folder of a physical slot that is not accessible, but not one that is missing', async () => {
+      const [folder, away] = [join(standby.dataDir, 'pg_replslot/spare'), join(standby.dataDir, 'spare')];
+      await standby.ensurePhysicalSlot('spare');
+      await chmod(folder, 0o300);
+      await untilObstacles([{ kind: 'denied', path: 'pg_replslot/spare' }]);
+      await chmod(folder, 0o700);
+      await rename(folder, away);
+      expect(await obstacles()).toEqual([]);
+      await rename(away, folder);
+      await standby.query(`select pg_drop_replication_slot('spare')`);
+    });
+
     test('is a tablespace that is not accessible or not mounted', async () => {
       const folder = await sandbox.makeFolder('space', 'server');
       const [link, version] = [join(standby.dataDir, 'pg_tblspc/99999'), join(folder, `PG_${postgres.major}_1`)];

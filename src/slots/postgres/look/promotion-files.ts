@@ -3,6 +3,7 @@ import { stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PromotionObstacle } from '../../../domain/promotion-obstacle.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../../domain/server.ts';
+import { isTemplateName } from '../../../domain/template.ts';
 import { majorOf } from '../../../domain/version.ts';
 import { type DataDirectory, namesIn, walFileName } from '../../../postgres/files/data-directory.ts';
 import { nullWhenMissing } from '../../../postgres/files/durable-file.ts';
@@ -73,8 +74,12 @@ async function* neededPaths(
   // A checkpoint opens the old file when it replaces it.
   if ((await namesIn(join(root, 'pg_logical'))).includes(originsFile)) yield [`pg_logical/${originsFile}`, R_OK | W_OK];
   const from = (round % Math.ceil(slots.length / slotsInRound)) * slotsInRound;
-  for (const { name, temporary } of slots.slice(from, from + slotsInRound))
-    if (!temporary) yield [`pg_replslot/${name}`, R_OK | W_OK | X_OK];
+  const stored = await namesIn(join(root, 'pg_replslot'));
+  for (const { name, type, temporary } of slots.slice(from, from + slotsInRound)) {
+    // A slot without its folder stops neither a promotion nor a start. It is gone after that start, which loses a consumer's changes.
+    const isNeeded = stored.includes(name) || (type === 'logical' && !isTemplateName(name));
+    if (isNeeded && !temporary) yield [`pg_replslot/${name}`, R_OK | W_OK | X_OK];
+  }
   // A promotion removes or renames these two, but it has ended the stream by then.
   if (receiver?.status !== 'streaming' || replayedLsn === null) return;
   if (majorOf(versionNum) >= 12) yield ['standby.signal', 0];
