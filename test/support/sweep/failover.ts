@@ -5,7 +5,7 @@ import { describeError } from '../../../src/base/errors.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { eventually } from '../eventually.ts';
 import type { Members } from './pair.ts';
-import type { Traffic } from './traffic.ts';
+import { database, type Traffic } from './traffic.ts';
 
 const resumeWithinMs = 20_000;
 
@@ -28,17 +28,27 @@ export async function failOver({ primary, standby }: Members, traffic: Traffic):
   }
 }
 
-/** Buffers and loaded files can hide a fault from one failover. Resolves to what a restart of the new primary reveals; null = nothing. */
+/**
+ * Buffers and loaded files can hide a fault from one failover. Resolves to what a restart of the new primary and ordinary work
+ * after it reveal; null = nothing.
+ */
 export async function restartAfterFailover({ standby: { server } }: Members, traffic: Traffic): Promise<string | null> {
   await traffic.disconnect();
   try {
     await step('its stop', () => server.stop());
     await step('its start', () => server.launch().then(() => server.untilReady(resumeWithinMs)));
     await step('the consumer', () => resume(server, traffic));
+    await step('ordinary work', () => workOn(server));
     return null;
   } catch (error) {
     return `the new primary does not survive a restart: ${describeError(error).split('\n')[0]} (${(await lastError(server)) ?? 'no error'})`;
   }
+}
+
+/** Uses the files that inserts do not: those of subtransactions and multixacts, and the visibility maps. */
+async function workOn(server: PostgresServer): Promise<void> {
+  const lockThenUpdate = 'begin; select from notes for share; savepoint locked; update notes set id = id; commit';
+  for (const sql of [lockThenUpdate, 'vacuum', 'checkpoint']) await server.query(sql, [], database);
 }
 
 async function checkpoint(server: PostgresServer): Promise<void> {

@@ -11,6 +11,8 @@ export interface State {
   readonly name: string;
   /** It concerns slots directly, so it runs with both paces on every major. Other states run once. */
   readonly isCentral?: boolean;
+  /** Nothing differs, so the new primary must also survive a restart. */
+  readonly isSound?: boolean;
   /** A moving consumer also leaves a backlog first, and returns once the state holds. */
   readonly needsBacklog?: boolean;
   /** The paces at which nothing short of reading a file reveals it. */

@@ -28,7 +28,7 @@ const atOnce = Number(process.env['SLOTKEEPER_TEST_AT_ONCE'] || 8);
 /** States start one by one, so that their drills do not coincide and the load average can follow. */
 const startEveryMs = 5_000;
 
-const control: State = { name: 'control', isCentral: true, apply: () => Promise.resolve() };
+const control: State = { name: 'control', isCentral: true, isSound: true, apply: () => Promise.resolve() };
 
 /** Bypasses vitest's console, which would put a heading above every line. */
 const print = (text: string): void => void process.stdout.write(`${text}\n`);

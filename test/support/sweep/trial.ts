@@ -71,7 +71,10 @@ async function play({ name, state, pace }: Trial, pair: Pair, origin: Origin, un
   const verdict = await settledVerdict(members, until);
   const dueBefore = await dueWarning(state, pair, traffic);
   const drill = await runDrill(members);
-  const failure = await failOver(members, traffic);
+  // A restart that a sound pair fails would excuse every red verdict.
+  const failure =
+    (await failOver(members, traffic)) ??
+    (state.isSound === true ? await restartAfterFailover(members, traffic) : null);
   const isUnexplained = !verdict.isGreen && failure === null && dueBefore === null;
   const due = isUnexplained ? await restartAfterFailover(members, traffic) : dueBefore;
   const isLeftToDrill = state.isHiddenAt?.includes(pace) === true && drill.hasFailed;
