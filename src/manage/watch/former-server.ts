@@ -1,6 +1,7 @@
 import { distinctUntilChanged, EMPTY, exhaustMap, map, type Observable, switchMap, timer } from 'rxjs';
 import { equal } from '../../base/equal.ts';
 import type { LeaseEvent } from '../../domain/lease.ts';
+import { sqlstate } from '../../postgres/connection/sqlstate.ts';
 import type { WitnessPort } from '../../postgres/managed-port.ts';
 import { isRejection, ServerError } from '../../postgres/port.ts';
 import type { View } from '../../turn/view.ts';
@@ -47,6 +48,8 @@ export function askFormerServer(
  * Such a server may be a primary that has never answered this agent. Other rejections count only after an answer, because a wrong
  * password or the recovery of a fenced server would prevent the failover. Only the message tells a shutdown from a recovery.
  */
-function isFullOrStopping({ sqlstate, message }: ServerError): boolean {
-  return sqlstate === '53300' || message.includes('the database system is shutting down');
+function isFullOrStopping(error: ServerError): boolean {
+  return (
+    error.sqlstate === sqlstate.tooManyConnections || error.message.includes('the database system is shutting down')
+  );
 }
