@@ -116,7 +116,15 @@ describe('evidence in the default mode, on PostgreSQL 18', { timeout: 4 * timeou
       .toBe(2);
     await beta().agent.stop();
     await beta().server.stop();
-    await alpha().server.start();
+    // At first it refuses the agent's login, so only its control file is known.
+    const hba = join(alpha().server.configDir, 'pg_hba.conf');
+    const rules = await readFile(hba, 'utf8');
+    await writeFile(hba, 'host all all all reject\n');
+    await alpha().server.launch();
+    await untilProblem(alpha(), 'login_refused');
+    expect(leaderName(await cluster().read())).toBeNull();
+    await writeFile(hba, rules);
+    process.kill((await alpha().server.postmasterPid())!, 'SIGHUP');
     await untilProblem(alpha(), 'older_timeline', /timeline 1.*timeline 2/);
     await untilVerdict(cluster(), 'alpha', 'advanced', 'not_ready', /former primary/);
     expect(leaderName(await cluster().read())).toBeNull();

@@ -71,3 +71,29 @@ test('in an empty Consul, a former primary leaves the leader key alone while a s
   expect(former.agent?.turn?.plan.problems).toContainEqual(expect.objectContaining({ code: 'older_timeline' }));
   for (const member of world.members) world.killAgent(member);
 });
+
+test('a former primary that took the leader key by outdated keys gives it back, and leaves status alone', async () => {
+  const world = new World(1, () => witness, {}, 80);
+  const [former, promoted] = world.members as readonly [Member, Member];
+  for (const member of world.members) world.startAgent(member);
+  await pass(world, 10_000);
+  former.server.crash();
+  await pass(world, 30_000, () => leaderOf(world) !== null);
+  await pass(world, 2_000);
+  former.consulLink.mode = 'black_hole';
+  promoted.server.promote(former.server.branch.timeline + 1);
+  world.ha.primary = promoted.server;
+  await pass(world, 30_000, () => leaderOf(world) === null);
+  expect(leaderOf(world)).toBe(promoted.name);
+  await pass(world, 1_000);
+  promoted.server.crash();
+  await pass(world, 30_000, () => leaderOf(world) !== null);
+  const status = world.consul.state.keys.get(simKeys.status);
+  former.consulLink.mode = 'ok';
+  former.server.start(world.time.nowMs());
+  await pass(world, 30_000);
+  expect(leaderOf(world)).toBeNull();
+  expect(world.consul.state.keys.get(simKeys.status)).toEqual(status);
+  expect(former.agent?.turn?.plan.problems).toContainEqual(expect.objectContaining({ code: 'older_timeline' }));
+  for (const member of world.members) world.killAgent(member);
+});

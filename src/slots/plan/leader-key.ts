@@ -1,6 +1,7 @@
 import type { Key, Member } from '../../domain/cluster.ts';
+import type { ServerIdentity } from '../../domain/health.ts';
 import type { Reason } from '../../domain/reason.ts';
-import type { ServerLook, ServerTrouble } from '../../domain/server.ts';
+import type { ServerTrouble } from '../../domain/server.ts';
 import { answeringServer } from '../../turn/health.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
@@ -27,22 +28,25 @@ export function planLeadership(view: View): readonly Intent[] {
   if (session === null) return [hold('leader key', { code: 'no_session' })];
   const former = formerSession(view, session);
   if (former !== null) return [former];
-  const role = answeringServer(view.local)?.role;
+  const server = answeringServer(view.local);
   if (holdsLeader(view)) {
     // A poll can miss the time in which the server was down for an upgrade.
-    if (isDeposed(view) || succeedsScope(view)) return [act({ kind: 'release_leader', session })];
+    if (isDeposed(view) || succeedsScope(view) || outrunBecause(view) !== null)
+      return [act({ kind: 'release_leader', session })];
     // Somebody has overwritten the key's value, but this session still holds the lock.
-    const isOverwritten = role === 'primary' && keys.leader?.value !== view.self.name;
+    const isOverwritten = server?.role === 'primary' && keys.leader?.value !== view.self.name;
     return isOverwritten ? [acquireLeader(view, session)] : [];
   }
-  if (role !== 'primary') return [];
+  if (server?.role !== 'primary') return [];
   const refusal = refusalOf(view);
   const rivals = rivalsOf(view);
   if (refusal !== null) return [(rivals.length === 0 ? takeScope(view, session) : null) ?? hold('leader key', refusal)];
   if (rivals.length > 0) return [hold('leader key', { code: 'other_primaries', members: rivals })];
   if (keys.leader?.session != null) return [hold('leader key', { code: 'leader_key_held', member: keys.leader.value })];
   // Clients use this key to find the primary.
-  const closed = outrunBecause(view) ?? closedBecause(view);
+  if (laterTimeline(view, server) !== null)
+    return [hold('leader key', outrunBecause(view) ?? { code: 'not_looked_at' })];
+  const closed = closedBecause(view);
   return closed === null ? [acquireLeader(view, session)] : [hold('leader key', closed)];
 }
 
@@ -53,24 +57,31 @@ function takeScope(view: View, session: string): Intent | null {
 }
 
 /**
- * Why this primary does not take the free key: `status` is from a later timeline, so this server lacks commits. A `status` from before
- * `initialize` is another cluster's. In an empty Consul, the other members' timelines count. Beside Patroni, Patroni has chosen the primary.
+ * Why this primary must not hold the key: it lacks commits. The agent may have taken the key by outdated keys. Only a look proves
+ * this, because the timeline in the control file is behind for a while after a promotion.
  */
 export function outrunBecause(view: View): Reason | null {
   const look = freshLook(view.local);
+  if (look?.role !== 'primary') return null;
+  const newest = laterTimeline(view, look);
+  return newest === null ? null : { code: 'former_primary', timeline: look.timeline, newest };
+}
+
+/**
+ * The timeline of `status`, if it is later than the server's. A `status` from before `initialize` is another cluster's. In an empty
+ * Consul, the other members' timelines count. Beside Patroni, Patroni has chosen the primary.
+ */
+function laterTimeline(view: View, server: ServerIdentity): number | null {
+  if (mandateOf(view.self).promotes || isBesidePatroni(view)) return null;
   const { status = null, initialize = null, members = [] } = view.consul.keys ?? {};
-  if (look?.role !== 'primary' || holdsLeader(view)) return null;
-  const ofMembers = initialize === null ? [...members].flatMap(([, key]) => timelineOf(key, look)) : [];
+  const ofMembers = initialize === null ? [...members].flatMap(([, key]) => timelineOf(key, server)) : [];
   const isStatusOurs = (initialize?.modifyIndex ?? Infinity) < (status?.modifyIndex ?? 0);
   const newest = Math.max(isStatusOurs ? (status?.value?.extras?.timeline ?? 0) : 0, ...ofMembers);
-  const isOutrun = newest > look.timeline && refusalOf(view) === null;
-  return isOutrun && !mandateOf(view.self).promotes && !isBesidePatroni(view)
-    ? { code: 'former_primary', timeline: look.timeline, newest }
-    : null;
+  return newest > server.timeline && refusalOf(view) === null ? newest : null;
 }
 
 /** Empty unless the member's agent runs, and its server belongs to the same cluster. */
-function timelineOf({ session, value }: Key<Member>, { systemIdentifier }: ServerLook): readonly number[] {
+function timelineOf({ session, value }: Key<Member>, { systemIdentifier }: ServerIdentity): readonly number[] {
   return session !== null && value?.extras?.systemIdentifier === systemIdentifier ? [value.timeline ?? 0] : [];
 }
 
@@ -100,7 +111,9 @@ function isDeposed(view: View): boolean {
 export function mayPublish(view: View): boolean {
   const { holdsLease, choosesUpstream } = mandateOf(view.self);
   // A lease decides who is the primary, even if a dead member's key still says `primary`.
-  const isLeader = holdsLease ? leadingTerm(view) !== null : holdsLeader(view) && isAlone(view);
+  const isLeader = holdsLease
+    ? leadingTerm(view) !== null
+    : holdsLeader(view) && isAlone(view) && outrunBecause(view) === null;
   // A standby cluster has no primary, so its leader publishes.
   const role = choosesUpstream && standbyClusterOf(view) !== null ? 'standby' : 'primary';
   return isLeader && freshLook(view.local)?.role === role && refusalOf(view) === null;

@@ -176,6 +176,27 @@ test.each([
 });
 
 test.each([
+  [1, false],
+  [2, true],
+])('a primary that refuses the login is judged by its control file: timeline %i', (timeline, takesKey) => {
+  const keys = someKeys({ leader: null, status: { ...statusKey({ timeline: 2 }), modifyIndex: 900 } });
+  const probe = { accepts: true, processes: 'server', identity: aPrimaryLook({ timeline }) } as const;
+  const booted = after(aView('alpha'), [
+    { kind: 'keys', keys: { ...keys, config: aKey(aConfig()) } },
+    {
+      kind: 'server_trouble',
+      trouble: 'refused',
+      why: 'rejected',
+      copyInterrupted: false,
+      probed: { probe, startedAtMs: Infinity },
+    },
+  ]);
+  expect(actionsOf(booted, 'acquire_leader').length).toBe(Number(takesKey));
+  // The file is behind for a while after a promotion, so it does not justify the advice to stop the server.
+  expect(problemsOf(booted).map(({ code }) => code)).not.toContain('older_timeline');
+});
+
+test.each([
   ['of its cluster', aMember('beta').extras!.systemIdentifier, false],
   ['of another cluster', '42', true],
 ])('in an empty Consul, a primary heeds the later timeline of a standby %s', (_, systemIdentifier, takesKey) => {
