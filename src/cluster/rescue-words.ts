@@ -18,7 +18,7 @@ export function resumeWarning(keys: ClusterKeys): string | null {
   const status = typed(shell`slotkeeper status`);
   const primaries = primariesIn(keys).map(inProse);
   if (primaries.length > 0)
-    return `${listed(primaries)} runs as a primary without the leader key, and is stopped unless it can take the key; check ${status} afterwards`;
+    return `${listed(primaries)} runs as a primary without the leader key, and is stopped unless it can take the key; its commits are then lost if another member takes over, so check ${status} at once`;
   const rescue = rescueIn(keys);
   const isUnfenced = rescue?.unheard.includes(unfencedIn(keys)?.leader ?? '') === true;
   const mayLead = rescue?.step === 'resume' || reports.some(({ unfitCode }) => unfitCode === 'paused');

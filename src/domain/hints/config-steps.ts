@@ -74,6 +74,12 @@ export const configSteps = named({
     ),
   pause: () => run(shell`slotkeeper pause --wait`, anywhere),
   resume: (scope: string | null = null) => run(inScope(shell`slotkeeper resume`, scope), anywhere),
+  resumeUnguarded: () =>
+    run(
+      shell`slotkeeper resume`,
+      anywhere,
+      'a server that was promoted by hand is stopped, and its commits are lost unless you fail over to it before the last leader returns',
+    ),
   forgetMember: (member: string = '<member>') =>
     run(shell`slotkeeper forget-member ${member}`, anywhere, 'no report mentions that member any longer'),
   forgetIdentity: (prefix: string = '<namespace>/<scope>/') =>

@@ -187,7 +187,7 @@ export const clusterProblems = {
   unguarded: {
     means:
       'The cluster is paused, and this primary has no lease. No member replaces it automatically, but it is not fenced if you promote another server.',
-    toDo: step.resume(null),
+    toDo: step.resumeUnguarded(),
     also: 'Do so as soon as the maintenance is finished.',
   },
   failsafe_active: {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { untilProblem } from '../../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { followHint } from '../../support/hints/follow.ts';
 import { loseHost, protectedPair, runApart } from '../../support/hints/managed.ts';
@@ -36,6 +37,26 @@ describe('hints that restart, promote or rebuild a member, with ha: manage', () 
     // Both have written on one timeline, so pg_rewind finds no point of divergence.
     await followHint(cluster(), { steps: ['reinit'], at: leader.name, subject: 'rewind_failed' });
     await protectedPair(cluster());
+  });
+
+  test('unguarded: a standby that was promoted by hand is stopped by the resume, and keeps its commits in a failover', async () => {
+    const [leader, standby] = await protectedPair(cluster());
+    await slotkeeper(leader, 'pause', '--wait');
+    // Beside a leader, the agent would stop the promoted server at once.
+    await leader.agent.stop();
+    await leader.server.stop();
+    await standby.server.promote();
+    await followHint(cluster(), {
+      steps: ['resumeUnguarded'],
+      at: standby.name,
+      subject: 'unguarded',
+      afterwards: async () => {
+        await untilProblem(standby, 'unproven_data');
+        await slotkeeper(standby, 'failover', '--candidate', standby.name, '--force');
+      },
+    });
+    await leader.agent.start();
+    expect(await protectedPair(cluster())).toEqual([standby, leader]);
   });
 
   test('gate_waits: without strict mode, commits and consumers continue without the standby', async () => {

@@ -145,19 +145,6 @@ describe('hints that replace a leader or a standby, with ha: manage', { timeout:
     expect(await protectedPair(cluster())).toEqual([standby, leader]);
   });
 
-  test('unguarded: the end of the pause stops a standby that was promoted by hand', async () => {
-    const [leader, standby] = await protectedPair(cluster());
-    await slotkeeper(leader, 'pause', '--wait');
-    await standby.server.promote();
-    await followHint(cluster(), {
-      steps: ['resume'],
-      at: standby.name,
-      subject: 'unguarded',
-      afterwards: () => untilWhole(cluster()),
-    });
-    expect(await protectedPair(cluster())).toEqual([leader, standby]);
-  });
-
   test('no_leader: the leader is lost during a pause', async () => {
     const [leader, standby] = await protectedPair(cluster());
     await slotkeeper(leader, 'pause', '--wait');
