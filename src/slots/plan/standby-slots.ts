@@ -187,9 +187,11 @@ function isOlder({ ledger }: View, look: ServerLook, followed: FollowedSlot): bo
   return local !== null && !belongsTo(ledger, followed, local);
 }
 
-function isReplaceable(view: View, look: ServerLook, { name }: FollowedSlot): boolean {
+function isReplaceable(view: View, look: ServerLook, { name, report }: FollowedSlot): boolean {
   const local = localLogical(look, name);
   if (local === null || local.active || local.synced || local.temporary) return false;
+  // While a database is being renamed, `status` and this server have different names for it.
+  if (local.database !== report.database && !look.databases.includes(report.database)) return false;
   // The leader's `status` may be older than this setting.
   return !isIgnored(configOf(view), local);
 }

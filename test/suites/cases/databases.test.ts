@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { memberSlots } from '../../support/cluster.ts';
-import { slotsOn, startedAt, untilLeads, untilReady, untilSlots } from '../../support/cluster-state.ts';
+import { slotsOn, startedAt, untilLeads, untilReady, untilSlots, untilVerdict } from '../../support/cluster-state.ts';
 import { eventually } from '../../support/eventually.ts';
 import { logicalSlot, rowsAfterFailover, two, useInstallation } from './installation.ts';
 
@@ -36,15 +36,19 @@ describe('databases that are dropped, copied and renamed', () => {
   });
 
   test('CREATE DATABASE … TEMPLATE and RENAME are not refused because of our connections', async () => {
-    const { members } = cluster();
     await serverOf('alpha').query('create database crm');
     await serverOf('alpha').query('create table orders (id int)', [], 'crm');
     const keep = { ...logicalSlot, database: 'crm' };
     await cluster().configure({ slots: { ...memberSlots(cluster()), keep } });
     await untilReady(cluster(), ['keep'], ['beta'], 'alpha');
     await serverOf('alpha').query('create database copy template crm');
+    await serverOf('beta').untilReplayed(serverOf('alpha'));
+    await serverOf('beta').query('select pg_wal_replay_pause()');
     await serverOf('alpha').query('alter database crm rename to "CRM new"');
-    expect(members.size).toBe(2);
+    // Until the standby replays this, the two servers have different names for the slot's database.
+    await untilVerdict(cluster(), 'beta', 'keep', 'not_ready', /CRM new/);
+    await serverOf('beta').query('select pg_wal_replay_resume()');
+    await untilReady(cluster(), ['keep'], ['beta'], 'alpha');
   });
 
   test('a slot whose declaration names the old database stays followed, and gives every row after a failover', async () => {

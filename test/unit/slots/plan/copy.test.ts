@@ -167,6 +167,11 @@ describe('slots that are replaced', () => {
     expect(copies.map((copy) => copy.request.replace)).toEqual(isReplaced ? [['orders']] : []);
   });
 
+  test('a copy stays while its database has been renamed on only one of the servers', () => {
+    const renamed = ready({ slots: [aLogicalSlot({ database: 'crm' })], databases: ['crm', 'postgres'] });
+    expect(actionsOf(renamed, 'copy_slots')).toEqual([]);
+  });
+
   test('a damaged slot that is in use says so', () => {
     expect(holdOf(ready({ slots: [aLogicalSlot({ walOnDisk: false, active: true })] }), 'slot orders')).toContain(
       'in use',
