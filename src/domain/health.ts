@@ -1,13 +1,13 @@
 import type { Lsn } from './lsn.ts';
 import type { Role } from './server.ts';
 
-/** What the control file says about a running server. */
+/** What its files say about a running server. */
 export interface ServerIdentity {
   readonly role: Role;
   readonly systemIdentifier: string;
   /** See `ServerLook`. */
   readonly dataId?: string;
-  /** The timeline of the latest checkpoint. Shortly after a promotion the server is on a later one. */
+  /** From a primary's WAL. For a standby, or if that is unreadable, from the latest checkpoint, which may be on an earlier one. */
   readonly timeline: number;
   readonly startedAtWallMs: number;
 }

@@ -116,7 +116,7 @@ describe('evidence in the default mode, on PostgreSQL 18', { timeout: 4 * timeou
       .toBe(2);
     await beta().agent.stop();
     await beta().server.stop();
-    // At first it refuses the agent's login, so only its control file is known.
+    // At first it refuses the agent's login, so only its files are known.
     const hba = join(alpha().server.configDir, 'pg_hba.conf');
     const rules = await readFile(hba, 'utf8');
     await writeFile(hba, 'host all all all reject\n');

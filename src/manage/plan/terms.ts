@@ -48,7 +48,7 @@ export function planTermRecord(view: View): readonly Intent[] {
   const [term, server] = [leadingTerm(view), answeringServer(view.local)];
   if (term === null || server?.role !== 'primary' || !isListed(view, term)) return [];
   const { recordedTerm, recordedLed } = view.memory.lead.data;
-  // Without a login the timeline is that of the last checkpoint, which may precede the promotion.
+  // Without a login the timeline can be that of the last checkpoint, which may precede the promotion.
   const led = { timeline: Math.max(server.timeline, recordedLed?.timeline ?? 1), heirs: heirsOf(view) };
   return recordedTerm === term && equal(recordedLed, led) ? [] : [act({ kind: 'record_term', term, led })];
 }

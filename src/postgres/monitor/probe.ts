@@ -40,11 +40,13 @@ export async function probeServer(
   const processes = visible === 'none' && answer !== 'none' ? 'unknown' : visible;
   const runsHere = processes === 'server' || (processes === 'unknown' && lock !== null);
   const control = runsHere ? await ifReadable(readIdentity(dataDir)) : null;
-  const identity = control === null ? null : { ...control, startedAtWallMs: lock?.startedAtWallMs ?? 0 };
+  const wal = control?.role === 'primary' ? await ifReadable(writtenWal(dataDir)) : null;
+  // The control file has the timeline of the last checkpoint, and the first one after a promotion can take minutes.
+  const timeline = Math.max(control?.timeline ?? 0, wal?.timeline ?? 0);
+  const identity = control === null ? null : { ...control, timeline, startedAtWallMs: lock?.startedAtWallMs ?? 0 };
   // A server that is starting or stopping can also answer that it has too many connections.
   const accepts = answer === 'accepting' && lock?.status !== 'starting' && lock?.status !== 'stopping';
-  const walSegment = accepts && identity?.role === 'primary' ? await ifReadable(currentWalSegment(dataDir)) : null;
-  const probe = { processes, accepts, identity, ...(walSegment === null ? {} : { walSegment }) };
+  const probe = { processes, accepts, identity, ...(accepts && wal !== null ? { walSegment: wal.segment } : {}) };
   return { trouble: troubleOf(failure, probe, lock), probe };
 }
 
@@ -95,17 +97,18 @@ async function ifReadable<T>(read: Promise<T>): Promise<T | null> {
 }
 
 /**
- * The last segment that the server has written to; null = there is none. Files for later segments are zeroed or recycled, so
- * their headers do not match their names. Throws on I/O errors.
+ * The last segment that the server has written to, and its timeline; null = there is none. Files for later segments are zeroed or
+ * recycled, so their headers do not match their names. Throws on I/O errors.
  */
-async function currentWalSegment(root: string): Promise<WalSegment | null> {
+async function writtenWal(root: string): Promise<{ readonly segment: WalSegment; readonly timeline: number } | null> {
   const directory = dataDirectory(root);
   const { wal } = directory;
   let size: number | undefined;
-  for (const name of (await ownWal(directory)).names.toReversed()) {
+  const { names, timeline } = await ownWal(directory);
+  for (const name of names.toReversed()) {
     size ??= (await stat(join(wal, name))).size;
     const start = walFileStart(name, size);
-    if ((await startIn(join(wal, name))) === start) return { start, end: start + BigInt(size) };
+    if ((await startIn(join(wal, name))) === start) return { segment: { start, end: start + BigInt(size) }, timeline };
   }
   return null;
 }

@@ -9,6 +9,7 @@ import { replicationStateOf } from '../../domain/server.ts';
 import { ownDataReplaced } from '../../manage/view/own-data.ts';
 import { receivesNoWalBecause } from '../../manage/view/receives-no-wal.ts';
 import { leadDeadlineMs } from '../../manage/view/write-guard.ts';
+import { outrunBecause } from '../../slots/plan/leader-key.ts';
 import { closedBecause } from '../../slots/view/positions.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
 import { answeringServer, confirmedFault, isLockedOut } from '../../turn/health.ts';
@@ -46,7 +47,7 @@ export function isPrimary(moment: AnswerContext): HealthAnswer {
   const running = runs(moment);
   if (running.kind === 'no') return running;
   if (answeringServer(view.local)?.role !== 'primary') return no('PostgreSQL is in recovery');
-  const closed = closedBecause(view);
+  const closed = outrunBecause(view) ?? closedBecause(view);
   return closed === null ? leads(moment) : no(sentenceOf(closed));
 }
 

@@ -28,25 +28,23 @@ export function planLeadership(view: View): readonly Intent[] {
   if (session === null) return [hold('leader key', { code: 'no_session' })];
   const former = formerSession(view, session);
   if (former !== null) return [former];
-  const server = answeringServer(view.local);
+  const role = answeringServer(view.local)?.role;
   if (holdsLeader(view)) {
     // A poll can miss the time in which the server was down for an upgrade.
     if (isDeposed(view) || succeedsScope(view) || outrunBecause(view) !== null)
       return [act({ kind: 'release_leader', session })];
     // Somebody has overwritten the key's value, but this session still holds the lock.
-    const isOverwritten = server?.role === 'primary' && keys.leader?.value !== view.self.name;
+    const isOverwritten = role === 'primary' && keys.leader?.value !== view.self.name;
     return isOverwritten ? [acquireLeader(view, session)] : [];
   }
-  if (server?.role !== 'primary') return [];
+  if (role !== 'primary') return [];
   const refusal = refusalOf(view);
   const rivals = rivalsOf(view);
   if (refusal !== null) return [(rivals.length === 0 ? takeScope(view, session) : null) ?? hold('leader key', refusal)];
   if (rivals.length > 0) return [hold('leader key', { code: 'other_primaries', members: rivals })];
   if (keys.leader?.session != null) return [hold('leader key', { code: 'leader_key_held', member: keys.leader.value })];
   // Clients use this key to find the primary.
-  if (laterTimeline(view, server) !== null)
-    return [hold('leader key', outrunBecause(view) ?? { code: 'not_looked_at' })];
-  const closed = closedBecause(view);
+  const closed = outrunBecause(view) ?? closedBecause(view);
   return closed === null ? [acquireLeader(view, session)] : [hold('leader key', closed)];
 }
 
@@ -57,27 +55,19 @@ function takeScope(view: View, session: string): Intent | null {
 }
 
 /**
- * Why this primary must not hold the key: it lacks commits. The agent may have taken the key by outdated keys. Only a look proves
- * this, because the timeline in the control file is behind for a while after a promotion.
+ * Why this primary must not hold the key, which its agent may have taken by outdated keys: `status` is from a later timeline, so this
+ * server lacks commits. A `status` from before `initialize` is another cluster's. In an empty Consul, the other members' timelines
+ * count. Beside Patroni, Patroni has chosen the primary.
  */
 export function outrunBecause(view: View): Reason | null {
-  const look = freshLook(view.local);
-  if (look?.role !== 'primary') return null;
-  const newest = laterTimeline(view, look);
-  return newest === null ? null : { code: 'former_primary', timeline: look.timeline, newest };
-}
-
-/**
- * The timeline of `status`, if it is later than the server's. A `status` from before `initialize` is another cluster's. In an empty
- * Consul, the other members' timelines count. Beside Patroni, Patroni has chosen the primary.
- */
-function laterTimeline(view: View, server: ServerIdentity): number | null {
-  if (mandateOf(view.self).promotes || isBesidePatroni(view)) return null;
+  const server = answeringServer(view.local);
+  if (server?.role !== 'primary' || mandateOf(view.self).promotes || isBesidePatroni(view)) return null;
   const { status = null, initialize = null, members = [] } = view.consul.keys ?? {};
   const ofMembers = initialize === null ? [...members].flatMap(([, key]) => timelineOf(key, server)) : [];
   const isStatusOurs = (initialize?.modifyIndex ?? Infinity) < (status?.modifyIndex ?? 0);
   const newest = Math.max(isStatusOurs ? (status?.value?.extras?.timeline ?? 0) : 0, ...ofMembers);
-  return newest > server.timeline && refusalOf(view) === null ? newest : null;
+  const isOutrun = newest > server.timeline && refusalOf(view) === null;
+  return isOutrun ? { code: 'former_primary', timeline: server.timeline, newest } : null;
 }
 
 /** Empty unless the member's agent runs, and its server belongs to the same cluster. */

@@ -6,6 +6,7 @@ import { mandateOf } from '../../turn/mandate.ts';
 import { refusalOf } from '../../turn/refusal.ts';
 import { leadingTerm } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
+import { outrunBecause } from './leader-key.ts';
 
 /**
  * The next `status` of a leader whose primary refuses its agent; null = no change. Clients keep writing and consumers keep
@@ -16,7 +17,7 @@ export function lockedOutStatus(view: View): Status | null {
   const segment = view.local.health.probe?.walSegment;
   const key = view.consul.keys?.status;
   if (segment === undefined || key?.value == null || key.problem !== null) return null;
-  if (lockedOutMs(view) < lockedOutAfterMs || refusalOf(view) !== null) return null;
+  if (lockedOutMs(view) < lockedOutAfterMs || (refusalOf(view) ?? outrunBecause(view)) !== null) return null;
   if (mandateOf(view.self).holdsLease && leadingTerm(view) === null) return null;
   const { optime, extras } = key.value;
   if (segment.start <= optime && segment.end <= (extras?.ceiling ?? segment.end)) return null;

@@ -12,7 +12,7 @@ import type { Address, Credentials } from '../../../src/postgres/settings.ts';
 import { serverError } from '../../../src/postgres/connection/trouble.ts';
 import { childrenOf, commandLineOf } from '../../../src/process/process-table.ts';
 import { signal } from '../../../src/process/signals.ts';
-import { startPrimary } from '../../sandbox/postgres-server.ts';
+import { startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { oneInCi } from '../../support/extent.ts';
@@ -91,6 +91,23 @@ describe.each(tested)('a server observed without a login, PostgreSQL $version', 
     const address = { ...member.settings.address, host: killed.host, port: killed.port };
     const monitor = createMonitor(killed.dataDir, { ...member.settings, address });
     expect((await monitor.probe({ trouble: 'stopping', sqlstate: '57P01' })).trouble).toBe('not_running');
+  });
+
+  test('a promoted server has its new timeline before its first checkpoint', async () => {
+    const upstream = await startPrimary(sandbox, { name: 'former', postgres });
+    const promoted = await startStandby(sandbox, { name: 'promoted', postgres, upstream });
+    const [checkpointer] = await promoted.query(`select pid from pg_stat_activity where backend_type = 'checkpointer'`);
+    process.kill(checkpointer.pid, 'SIGSTOP');
+    try {
+      await promoted.promote();
+      expect(await promoted.query('select timeline_id from pg_control_checkpoint()')).toEqual([{ timeline_id: 1 }]);
+      const address = { ...member.settings.address, host: promoted.host, port: promoted.port };
+      const monitor = createMonitor(promoted.dataDir, { ...member.settings, address });
+      const { probe } = await monitor.probe({ trouble: 'refused', sqlstate: '28000' });
+      expect(probe.identity).toMatchObject({ role: 'primary', timeline: 2 });
+    } finally {
+      process.kill(checkpointer.pid, 'SIGCONT');
+    }
   });
 
   test('a smart shutdown is noticed, and a stop works while the thread pool is blocked', async () => {

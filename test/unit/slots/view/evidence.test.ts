@@ -6,6 +6,8 @@ import { saidVerdict } from '../../../../src/domain/check.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { LogicalSlot } from '../../../../src/domain/slot.ts';
 import { missingSlots, unreadySlots } from '../../../../src/manage/plan/fitness.ts';
+import { isPrimary } from '../../../../src/report/rest/health-answers.ts';
+import { lockedOutStatus } from '../../../../src/slots/plan/locked-out-status.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aSyncedSlot, onStandby } from '../../../support/native.ts';
 import { aConfig, actionsOf, after, done, failed, later, statusKey, withLook } from '../../../support/situations.ts';
@@ -178,7 +180,7 @@ test.each([
 test.each([
   [1, false],
   [2, true],
-])('a primary that refuses the login is judged by its control file: timeline %i', (timeline, takesKey) => {
+])('a primary that refuses the login is judged by its files: timeline %i', (timeline, takesKey) => {
   const keys = someKeys({ leader: null, status: { ...statusKey({ timeline: 2 }), modifyIndex: 900 } });
   const probe = { accepts: true, processes: 'server', identity: aPrimaryLook({ timeline }) } as const;
   const booted = after(aView('alpha'), [
@@ -192,8 +194,31 @@ test.each([
     },
   ]);
   expect(actionsOf(booted, 'acquire_leader').length).toBe(Number(takesKey));
-  // The file is behind for a while after a promotion, so it does not justify the advice to stop the server.
-  expect(problemsOf(booted).map(({ code }) => code)).not.toContain('older_timeline');
+  expect(problemsOf(booted).some(({ code }) => code === 'older_timeline')).toBe(!takesKey);
+});
+
+test('a former primary that holds the leader key without a login gives it back, and leaves status alone', () => {
+  const keys = someKeys({ status: { ...statusKey({ timeline: 2 }), modifyIndex: 900 }, config: aKey(aConfig()) });
+  const walSegment = { start: 0x9000000n, end: 0xa000000n };
+  const probe = { accepts: true, processes: 'server', identity: aPrimaryLook(), walSegment } as const;
+  const probed = { probe, startedAtMs: Infinity };
+  const refused = { kind: 'server_trouble', trouble: 'refused', why: 'no', copyInterrupted: false, probed } as const;
+  const view = later(after(aView('alpha'), [{ kind: 'keys', keys }, refused]), 2_000);
+  expect(actionsOf(view, 'release_leader')).toHaveLength(1);
+  expect(lockedOutStatus(view)).toBeNull();
+});
+
+test('a former primary fails the check of /primary, also in a pause without Consul', () => {
+  const keys = someKeys({ leader: null, status: { ...statusKey({ timeline: 2 }), modifyIndex: 900 } });
+  const view = after(aView('alpha'), [
+    { kind: 'keys', keys: { ...keys, config: aKey(aConfig({ pause: true })) } },
+    { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
+    { kind: 'consul_trouble', why: 'connection refused' },
+  ]);
+  expect(isPrimary({ turn: { view }, nowMs: view.nowMs })).toMatchObject({
+    kind: 'no',
+    why: expect.stringContaining('timeline 2'),
+  });
 });
 
 test.each([
