@@ -96,8 +96,9 @@ describe.each(tested)('a server observed without a login, PostgreSQL $version', 
   test('a promoted server has its new timeline before its first checkpoint', async () => {
     const upstream = await startPrimary(sandbox, { name: 'former', postgres });
     const promoted = await startStandby(sandbox, { name: 'promoted', postgres, upstream });
-    const [checkpointer] = await promoted.query(`select pid from pg_stat_activity where backend_type = 'checkpointer'`);
-    process.kill(checkpointer.pid, 'SIGSTOP');
+    const checkpointer = `select pid from pg_stat_activity where backend_type = 'checkpointer'`;
+    const { pid } = (await promoted.query<{ pid: number }>(checkpointer))[0]!;
+    process.kill(pid, 'SIGSTOP');
     try {
       await promoted.promote();
       expect(await promoted.query('select timeline_id from pg_control_checkpoint()')).toEqual([{ timeline_id: 1 }]);
@@ -106,7 +107,7 @@ describe.each(tested)('a server observed without a login, PostgreSQL $version', 
       const { probe } = await monitor.probe({ trouble: 'refused', sqlstate: '28000' });
       expect(probe.identity).toMatchObject({ role: 'primary', timeline: 2 });
     } finally {
-      process.kill(checkpointer.pid, 'SIGCONT');
+      process.kill(pid, 'SIGCONT');
     }
   });
 

@@ -215,10 +215,8 @@ test('a former primary fails the check of /primary, also in a pause without Cons
     { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
     { kind: 'consul_trouble', why: 'connection refused' },
   ]);
-  expect(isPrimary({ turn: { view }, nowMs: view.nowMs })).toMatchObject({
-    kind: 'no',
-    why: expect.stringContaining('timeline 2'),
-  });
+  const answer = isPrimary({ turn: { view, plan: plan(view) }, nowMs: view.nowMs });
+  expect(answer.kind === 'no' && answer.why).toContain('timeline 2');
 });
 
 test.each([
