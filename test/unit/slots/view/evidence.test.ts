@@ -215,7 +215,8 @@ test('a former primary fails the check of /primary, also in a pause without Cons
     { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
     { kind: 'consul_trouble', why: 'connection refused' },
   ]);
-  const answer = isPrimary({ turn: { view, plan: plan(view) }, nowMs: view.nowMs });
+  const { nowMs, nowWallMs } = view;
+  const answer = isPrimary({ turn: { view, plan: plan(view) }, turnAtMs: nowMs, nowMs, nowWallMs });
   expect(answer.kind === 'no' && answer.why).toContain('timeline 2');
 });
 
