@@ -9,23 +9,29 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
+const mostAttempts = 5;
+
 /** `slotkeeper forget-member`: stops reporting a member as missing. It is expected again once its agent returns. */
-export function forgetMember(
+export async function forgetMember(
   options: AccessOptions & { readonly member: string },
   terminal: Terminal,
 ): Promise<ExitCode> {
-  return withCluster(options, terminal, async ({ keys, names, consul }) => {
-    const value = encodeRoster(rosterWithout(keys, options.member));
-    const index = keys.roster?.modifyIndex ?? 0;
-    const written = await consul.transact([{ verb: 'cas', key: names.roster, value, index }], terminal.stop);
-    if (written.kind === 'refused')
+  // The leader writes the same key just after a member has left.
+  for (let attempt = 1; ; attempt += 1) {
+    const written = await withCluster(options, terminal, ({ keys, names, consul }) => {
+      const value = encodeRoster(rosterWithout(keys, options.member));
+      const index = keys.roster?.modifyIndex ?? 0;
+      return consul.transact([{ verb: 'cas', key: names.roster, value, index }], terminal.stop);
+    });
+    if (written.kind === 'done') break;
+    if (attempt === mostAttempts)
       throw new Error(`the list of members was changed at the same time (${written.why}); try again`);
-    terminal.out(`Success: ${options.member} is no longer expected in the cluster`);
-    terminal.err(
-      "Hint: if its host is gone, run `consul force-leave` with that host's Consul node, or its checks keep their last status",
-    );
-    return exitCodes.ok;
-  });
+  }
+  terminal.out(`Success: ${options.member} is no longer expected in the cluster`);
+  terminal.err(
+    "Hint: if its host is gone, run `consul force-leave` with that host's Consul node, or its checks keep their last status",
+  );
+  return exitCodes.ok;
 }
 
 /** Throws unless the member is missing. */
