@@ -23,6 +23,7 @@ export const heldReasons = {
 
   not_primary: () => 'this server is not known to be the primary now',
   not_looked_at: () => 'the server has not been polled yet',
+  timeline_unknown: () => 'it may be a former primary: the agent can neither log in nor read its WAL',
   gap_not_recorded: () => 'a recreated slot or a promotion may have left a gap, which is not in slot_history yet',
   primary_slots_unknown: () => "the primary's slots are unknown: there is no leader, or it has not published them yet",
   led_last: () => 'this server was the last leader, so its slots are kept for their consumers',

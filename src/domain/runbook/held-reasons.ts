@@ -28,6 +28,11 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   no_ledger: { means: 'The agent has not yet read its ledger, the record of the slots that it created.' },
   paused: { means: 'The cluster is paused.', toDo: hint`${example.resume()} when the maintenance is finished.` },
   not_primary: { means: 'This action runs only on the primary, and this server is not known to be the primary.' },
+  timeline_unknown: {
+    means:
+      "The primary's last checkpoint is on an older timeline than `status`. Without a login or its WAL, the agent cannot tell a promotion from a former primary, so it does not take the leader key.",
+    toDo: "Restore the agent's login; `slotkeeper doctor` shows why it fails.",
+  },
   not_looked_at: { means: 'The agent has not polled the server yet.' },
   gap_not_recorded: {
     means:

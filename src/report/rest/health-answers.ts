@@ -9,7 +9,7 @@ import { replicationStateOf } from '../../domain/server.ts';
 import { ownDataReplaced } from '../../manage/view/own-data.ts';
 import { receivesNoWalBecause } from '../../manage/view/receives-no-wal.ts';
 import { leadDeadlineMs } from '../../manage/view/write-guard.ts';
-import { outrunBecause } from '../../slots/plan/leader-key.ts';
+import { outrunBecause } from '../../slots/view/former-primary.ts';
 import { closedBecause } from '../../slots/view/positions.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
 import { answeringServer, confirmedFault, isLockedOut } from '../../turn/health.ts';

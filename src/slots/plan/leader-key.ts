@@ -1,5 +1,3 @@
-import type { Key, Member } from '../../domain/cluster.ts';
-import type { ServerIdentity } from '../../domain/health.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerTrouble } from '../../domain/server.ts';
 import { answeringServer } from '../../turn/health.ts';
@@ -7,9 +5,9 @@ import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { refusalOf } from '../../turn/refusal.ts';
 import { freshLook, holdsLeader, primaries, sessionId } from '../../turn/select.ts';
-import { isBesidePatroni } from '../../turn/site.ts';
 import { leadingTerm } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
+import { mayBeOutrun, outrunBecause } from '../view/former-primary.ts';
 import { closedBecause } from '../view/positions.ts';
 import { standbyClusterOf } from '../view/standby-cluster.ts';
 import { succeedsScope } from './upgraded-cluster.ts';
@@ -45,34 +43,14 @@ export function planLeadership(view: View): readonly Intent[] {
   if (keys.leader?.session != null) return [hold('leader key', { code: 'leader_key_held', member: keys.leader.value })];
   // Clients use this key to find the primary.
   const closed = outrunBecause(view) ?? closedBecause(view);
-  return closed === null ? [acquireLeader(view, session)] : [hold('leader key', closed)];
+  if (closed !== null) return [hold('leader key', closed)];
+  return [mayBeOutrun(view) === null ? acquireLeader(view, session) : hold('leader key', { code: 'timeline_unknown' })];
 }
 
 function takeScope(view: View, session: string): Intent | null {
   const [look, replaces] = [freshLook(view.local), view.consul.keys?.initialize?.modifyIndex];
   if (look === null || replaces === undefined || !succeedsScope(view)) return null;
   return act({ kind: 'publish_initialize', session, systemIdentifier: look.systemIdentifier, replaces });
-}
-
-/**
- * Why this primary must not hold the key, which its agent may have taken by outdated keys: `status` is from a later timeline, so this
- * server lacks commits. A `status` from before `initialize` is another cluster's. In an empty Consul, the other members' timelines
- * count. Beside Patroni, Patroni has chosen the primary.
- */
-export function outrunBecause(view: View): Reason | null {
-  const server = answeringServer(view.local);
-  if (server?.role !== 'primary' || mandateOf(view.self).promotes || isBesidePatroni(view)) return null;
-  const { status = null, initialize = null, members = [] } = view.consul.keys ?? {};
-  const ofMembers = initialize === null ? [...members].flatMap(([, key]) => timelineOf(key, server)) : [];
-  const isStatusOurs = (initialize?.modifyIndex ?? Infinity) < (status?.modifyIndex ?? 0);
-  const newest = Math.max(isStatusOurs ? (status?.value?.extras?.timeline ?? 0) : 0, ...ofMembers);
-  const isOutrun = newest > server.timeline && refusalOf(view) === null;
-  return isOutrun ? { code: 'former_primary', timeline: server.timeline, newest } : null;
-}
-
-/** Empty unless the member's agent runs, and its server belongs to the same cluster. */
-function timelineOf({ session, value }: Key<Member>, { systemIdentifier }: ServerIdentity): readonly number[] {
-  return session !== null && value?.extras?.systemIdentifier === systemIdentifier ? [value.timeline ?? 0] : [];
 }
 
 /**

@@ -6,7 +6,7 @@ import { mandateOf } from '../../turn/mandate.ts';
 import { refusalOf } from '../../turn/refusal.ts';
 import { leadingTerm } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
-import { outrunBecause } from './leader-key.ts';
+import { outrunBecause } from '../view/former-primary.ts';
 
 /**
  * The next `status` of a leader whose primary refuses its agent; null = no change. Clients keep writing and consumers keep

@@ -28,6 +28,7 @@ import { isConsumersOwn } from './cluster-slots.ts';
 import { lossOf } from './decodable.ts';
 import { unprovenBecause, withEvidence } from './evidence.ts';
 import { excludedBecause } from './exclusion.ts';
+import { supersededBecause } from './former-primary.ts';
 import { otherSlotBecause } from './incarnation.ts';
 import { mayRestartFor, methodOf, whyNoRestart } from './method.ts';
 import { nativeVerdict } from './native.ts';
@@ -104,12 +105,6 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   // A logical slot can have the name of a declared physical one, which is reported as a conflict.
   const physical = declaredPhysical(view, look).filter(({ slot }) => !verdicts.some((other) => other.slot === slot));
   return [...verdicts, ...physical];
-}
-
-/** Why this primary's slots are not the consumers': the cluster's slots were last published from a later timeline. */
-function supersededBecause(view: View, { timeline }: ServerLook): Reason | null {
-  const newest = view.memory.lastStatus?.extras?.timeline ?? 0;
-  return newest > timeline && !holdsLeader(view) ? { code: 'former_primary', timeline, newest } : null;
 }
 
 /** PostgreSQL lists a slot while its creation waits for running transactions, which can take hours. */

@@ -152,8 +152,11 @@ describe('the evidence that a copy outlives the promotion', () => {
   });
 });
 
-test("a former primary's slots are not ready", () => {
-  const keys = someKeys({ leader: aKey('beta', { session: 'session-beta' }), status: statusKey({ timeline: 2 }) });
+test.each([
+  ['another member holds the leader key', { leader: aKey('beta', { session: 'session-beta' }) }],
+  ['it has not given the leader key back yet', {}],
+])("a former primary's slots are not ready: %s", (_, leader) => {
+  const keys = someKeys({ ...leader, status: { ...statusKey({ timeline: 2 }), modifyIndex: 900 } });
   const booted = after(aView('alpha'), [
     { kind: 'keys', keys: { ...keys, config: aKey(aConfig()) } },
     { kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() },
@@ -177,35 +180,33 @@ test.each([
   expect(problemsOf(booted).some(({ code }) => code === 'older_timeline')).toBe(!takesKey);
 });
 
-test.each([
-  [1, false],
-  [2, true],
-])('a primary that refuses the login is judged by its files: timeline %i', (timeline, takesKey) => {
-  const keys = someKeys({ leader: null, status: { ...statusKey({ timeline: 2 }), modifyIndex: 900 } });
-  const probe = { accepts: true, processes: 'server', identity: aPrimaryLook({ timeline }) } as const;
-  const booted = after(aView('alpha'), [
-    { kind: 'keys', keys: { ...keys, config: aKey(aConfig()) } },
-    {
-      kind: 'server_trouble',
-      trouble: 'refused',
-      why: 'rejected',
-      copyInterrupted: false,
-      probed: { probe, startedAtMs: Infinity },
-    },
-  ]);
-  expect(actionsOf(booted, 'acquire_leader').length).toBe(Number(takesKey));
-  expect(problemsOf(booted).some(({ code }) => code === 'older_timeline')).toBe(!takesKey);
-});
+const walSegment = { start: 0x9000000n, end: 0xa000000n };
 
-test('a former primary that holds the leader key without a login gives it back, and leaves status alone', () => {
-  const keys = someKeys({ status: { ...statusKey({ timeline: 2 }), modifyIndex: 900 }, config: aKey(aConfig()) });
-  const walSegment = { start: 0x9000000n, end: 0xa000000n };
-  const probe = { accepts: true, processes: 'server', identity: aPrimaryLook(), walSegment } as const;
+/** `status` is from timeline 2. */
+function refusingLogins(timeline: number, wal: object, leader: object): View {
+  const status = { ...statusKey({ timeline: 2 }), modifyIndex: 900 };
+  const keys = someKeys({ ...leader, status, config: aKey(aConfig()) });
+  const probe = { accepts: true, processes: 'server', identity: aPrimaryLook({ timeline }), ...wal } as const;
   const probed = { probe, startedAtMs: Infinity };
   const refused = { kind: 'server_trouble', trouble: 'refused', why: 'no', copyInterrupted: false, probed } as const;
-  const view = later(after(aView('alpha'), [{ kind: 'keys', keys }, refused]), 2_000);
-  expect(actionsOf(view, 'release_leader')).toHaveLength(1);
-  expect(lockedOutStatus(view)).toBeNull();
+  return later(after(aView('alpha'), [{ kind: 'keys', keys }, refused]), 2_000);
+}
+
+test.each([
+  ['WAL on an older timeline', 1, { walSegment }, { takes: false, isFormer: true }],
+  ['WAL on the current timeline', 2, { walSegment }, { takes: true, isFormer: false }],
+  ['unreadable WAL and a checkpoint on an older timeline', 1, {}, { takes: false, isFormer: false }],
+  ['unreadable WAL and a checkpoint on the current timeline', 2, {}, { takes: true, isFormer: false }],
+])('the leader key and a primary that refuses the login: %s', (_, timeline, wal, { takes, isFormer }) => {
+  const [free, held] = [refusingLogins(timeline, wal, { leader: null }), refusingLogins(timeline, wal, {})];
+  expect(actionsOf(free, 'acquire_leader').length).toBe(Number(takes));
+  expect(actionsOf(held, 'release_leader').length).toBe(Number(isFormer));
+  for (const view of [free, held])
+    expect(problemsOf(view).some(({ code }) => code === 'older_timeline')).toBe(isFormer);
+});
+
+test('a former primary that holds the leader key without a login leaves status alone', () => {
+  expect(lockedOutStatus(refusingLogins(1, { walSegment }, {}))).toBeNull();
 });
 
 test('a former primary fails the check of /primary, also in a pause without Consul', () => {
