@@ -29,7 +29,7 @@ export function promotedIn(keys: ClusterKeys): string | null {
 
 /**
  * Drops primaries that are probably dead. Consul keeps a dead member's key for up to `ttl`, and another member may have been
- * promoted by then. So a primary on an older timeline counts only once its agent reports the conflict. With `ha: manage` nobody
+ * promoted by then. So a primary known to be on an older timeline counts only once its agent reports the conflict. With `ha: manage` nobody
  * is promoted before the former leader's key is gone, so all count. `here`: the member whose own server was just looked at.
  */
 export function provenPrimaries(
@@ -37,12 +37,12 @@ export function provenPrimaries(
   primaries: readonly string[],
   here: { readonly name: string; readonly timeline: number } | null,
 ): readonly string[] {
-  const timelineOf = (name: string): number =>
-    name === here?.name ? here.timeline : (members.get(name)?.value?.timeline ?? 0);
-  const newest = Math.max(...primaries.map(timelineOf));
+  const timelineOf = (name: string): number | null =>
+    name === here?.name ? here.timeline : (members.get(name)?.value?.timeline ?? null);
+  const newest = Math.max(...primaries.flatMap((name) => timelineOf(name) ?? []));
   return primaries.filter((name) => {
     const extras = members.get(name)?.value?.extras ?? null;
-    const isOutrun = terms === null && name !== here?.name && timelineOf(name) < newest;
+    const isOutrun = terms === null && name !== here?.name && (timelineOf(name) ?? newest) < newest;
     return !isOutrun || extras === null || extras.problems.includes('two_primaries');
   });
 }

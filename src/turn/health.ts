@@ -24,6 +24,16 @@ export function answeringServer(local: LocalView): ServerIdentity | null {
   return freshLook(local) ?? (probe?.accepts === true ? probe.identity : null);
 }
 
+/**
+ * The timeline of a primary that answers; null = unknown, or there is none. Without a login only its WAL is evidence, because the
+ * control file is behind for minutes after a promotion.
+ */
+export function primaryTimeline(local: LocalView): number | null {
+  const server = answeringServer(local);
+  const isKnown = freshLook(local) !== null || local.health.probe?.walSegment !== undefined;
+  return server?.role === 'primary' && isKnown ? server.timeline : null;
+}
+
 /** The server, if clients can use it. */
 export function servingServer(local: LocalView): ServerIdentity | null {
   return confirmedFault(local) === null ? answeringServer(local) : null;

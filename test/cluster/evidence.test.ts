@@ -3,10 +3,13 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { describe, expect, test } from 'vitest';
 import { assess } from '../../src/cluster/assessment.ts';
+import { splitIn } from '../../src/cluster/split.ts';
 import { leaderName } from '../../src/domain/cluster.ts';
+import { textOf } from '../../src/domain/hints/hint.ts';
 import { timeoutMs, untilNoProblem, untilProblem, untilReady, untilVerdict } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { refereeOf } from '../support/verdict/referee.ts';
 import { run } from '../sandbox/run.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
 
@@ -130,5 +133,18 @@ describe('evidence in the default mode, on PostgreSQL 18', { timeout: 4 * timeou
     expect(leaderName(await cluster().read())).toBeNull();
     await cluster().consul.request('DELETE', `/v1/kv/${cluster().keys.status}`);
     await untilLeads('alpha');
+  });
+
+  test("of two primaries the newer one stays, even if it refuses its agent's login", async () => {
+    refereeOf(cluster()).expect({ exempt: { oneWritable: 'the test starts a second primary' } });
+    await writeFile(join(beta().server.configDir, 'pg_hba.conf'), 'host all all all reject\n');
+    await beta().server.launch();
+    await beta().agent.start();
+    await untilProblem(alpha(), 'two_primaries');
+    await expect
+      .poll(async () => textOf(splitIn(await cluster().read())?.fix ?? null), { timeout: timeoutMs })
+      .toMatch(/^beta was promoted \(timeline 2\).*; stop PostgreSQL on alpha/);
+    await beta().server.stop();
+    await untilNoProblem(alpha(), 'two_primaries');
   });
 });

@@ -32,6 +32,7 @@ import { mayRestartFor, templatesSince } from '../../slots/view/method.ts';
 import { hasMemberSlots, wantedPhysicalSlots } from '../../slots/view/physical-slots.ts';
 import { hasTableWorker } from '../../slots/view/table-syncs.ts';
 import { templateDatabase, templateIn } from '../../slots/view/templates.ts';
+import { primaryTimeline } from '../../turn/health.ts';
 import {
   answeredFailure,
   configOf,
@@ -146,8 +147,8 @@ function foreignFix(view: View, identifier: string): Advice {
 }
 
 function areAllThere({ consul: { keys }, self, local }: View, names: readonly string[]): boolean {
-  const look = freshLook(local);
-  const here = look === null ? null : { name: self.name, timeline: look.timeline };
+  const timeline = primaryTimeline(local);
+  const here = timeline === null ? null : { name: self.name, timeline };
   return keys === null || provenPrimaries(keys, names, here).length > 1;
 }
 

@@ -35,7 +35,7 @@ import { nativeWantsSnapshot } from '../../slots/view/native.ts';
 import { closedBecause } from '../../slots/view/positions.ts';
 import { readyTableSyncs } from '../../slots/view/table-syncs.ts';
 import { usableTemplates, waitsForSnapshot } from '../../slots/view/templates.ts';
-import { answeringServer } from '../../turn/health.ts';
+import { answeringServer, primaryTimeline } from '../../turn/health.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { freshLook, holdsLeader, ownUpstream, sessionId, timesOf } from '../../turn/select.ts';
 import { isOutdated } from '../../turn/snapshot-restore.ts';
@@ -84,7 +84,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
     receiveLsn: look?.receivedLsn ?? null,
     replayLsn: look?.replayedLsn ?? null,
     replicationState: fresh === null ? null : replicationStateOf(fresh),
-    timeline: look?.timeline ?? null,
+    timeline: answeringServer(view.local)?.role === 'primary' ? primaryTimeline(view.local) : (look?.timeline ?? null),
     site: self.site,
     tags: self.tags,
     pendingRestart: view.memory.lead.configured.pendingRestart.size > 0,

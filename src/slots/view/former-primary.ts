@@ -2,20 +2,16 @@ import type { Key, Member } from '../../domain/cluster.ts';
 import type { ServerIdentity } from '../../domain/health.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { answeringServer } from '../../turn/health.ts';
+import { answeringServer, primaryTimeline } from '../../turn/health.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { refusalOf } from '../../turn/refusal.ts';
-import { freshLook, holdsLeader } from '../../turn/select.ts';
+import { holdsLeader } from '../../turn/select.ts';
 import { isBesidePatroni } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 
-/**
- * Why this primary must not hold the leader key, which its agent may have taken by outdated keys: it lacks commits. Without a login
- * that takes its WAL as evidence, because the control file is behind for minutes after a promotion.
- */
+/** Why this primary must not hold the leader key, which its agent may have taken by outdated keys: it is known to lack commits. */
 export function outrunBecause(view: View): Reason | null {
-  const isTimelineKnown = freshLook(view.local) !== null || view.local.health.probe?.walSegment !== undefined;
-  return isTimelineKnown ? mayBeOutrun(view) : null;
+  return primaryTimeline(view.local) === null ? null : mayBeOutrun(view);
 }
 
 /**

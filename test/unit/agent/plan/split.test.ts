@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { splitIn, whichToStop } from '../../../../src/cluster/split.ts';
+import { promotedIn, splitIn, whichToStop } from '../../../../src/cluster/split.ts';
 import type { Member } from '../../../../src/domain/cluster.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../../support/turns.ts';
@@ -68,6 +68,14 @@ test('a former primary whose agent has not seen the new one may have died: what 
   expect(splitIn(withAlpha({ extras: null }))).not.toBeNull();
   const terms = aKey([{ term: 5, leader: 'beta', timeline: 2, from: null }]);
   expect(splitIn({ ...withAlpha({}), terms })).not.toBeNull();
+});
+
+test('a leader whose timeline is unknown is not taken for a former primary', () => {
+  const [, alpha] = primary('alpha');
+  const unknown = ['alpha', { ...alpha, value: { ...alpha.value!, timeline: null } }] as const;
+  const both = someKeys({ members: new Map([unknown, primary('beta')]) });
+  expect(promotedIn(both)).toBeNull();
+  expect(splitIn(both)?.primaries).toEqual(['alpha', 'beta']);
 });
 
 test('one primary is no split', () => {

@@ -205,6 +205,11 @@ test.each([
     expect(problemsOf(view).some(({ code }) => code === 'older_timeline')).toBe(isFormer);
 });
 
+test('without a login, the member key has the timeline of the WAL, or none', () => {
+  expect(plan(refusingLogins(2, { walSegment }, {})).member.timeline).toBe(2);
+  expect(plan(refusingLogins(1, {}, {})).member.timeline).toBeNull();
+});
+
 test('a former primary that holds the leader key without a login leaves status alone', () => {
   expect(lockedOutStatus(refusingLogins(1, { walSegment }, {}))).toBeNull();
 });
