@@ -31,7 +31,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   timeline_unknown: {
     means:
       "The primary's last checkpoint is on an older timeline than `status`. Without a login or its WAL, the agent cannot tell a promotion from a former primary, so it does not take the leader key.",
-    toDo: "Restore the agent's login; `slotkeeper doctor` shows why it fails.",
+    toDo: "Restore the agent's login: see `login_refused`.",
   },
   not_looked_at: { means: 'The agent has not polled the server yet.' },
   gap_not_recorded: {
