@@ -96,6 +96,9 @@ describe.each(await completePostgres())(
       link?.leadTo({ host: '127.0.0.1', port });
       await old.agent.start();
       await untilWhole(east());
+      // The other site may have diverged. Its rewind removes copies, so `ready` counts only on the new timeline.
+      const timelines = async () => [...(await west().read()).members.values()].map(({ value }) => value?.timeline);
+      await expect.poll(timelines, { timeout: timeoutMs }).toEqual([2, 2]);
       await untilCopied(west());
       await rows.untilMore(100);
       await rows.untilAllArrived();
