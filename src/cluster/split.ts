@@ -80,6 +80,6 @@ export function whichToStop(
     return hint`keep only the one that clients write to: ${joined(primaries.map(stop), ', or ')}`;
   // With `ha: manage`, slotkeeper would start the leader again, and rewind the server that clients have written to.
   return keys.terms === null
-    ? hint`${stopAllBut(leader)}; if clients write there, ${stop(leader)} instead`
+    ? hint`if the server of ${inProse(leader)} still runs, ${stopAllBut(leader)}; if clients write there, ${stop(leader)} instead`
     : hint`${stopAllBut(leader)}; if clients have written there, copy its data directory before you do anything else`;
 }

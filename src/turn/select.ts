@@ -1,7 +1,7 @@
 import { onceForEach, onceForEachPair, onceForLastTwo } from '../base/once.ts';
 import { type ClusterTimes, isPausedUnder, timesUnder } from '../cluster/config.ts';
 import { dueWallMs, requestIn } from '../cluster/handover.ts';
-import { addressOf, currentStatus, isRunningPrimary } from '../cluster/members.ts';
+import { addressOf, currentStatus } from '../cluster/members.ts';
 import { isSyncStandby } from '../cluster/sync.ts';
 import { type ActionKind, attemptKey, type AttemptKey } from '../domain/action.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
@@ -64,16 +64,6 @@ export function holdsLeader(view: View): boolean {
   const leader = view.consul.keys?.leader ?? null;
   return leader !== null && leader.session !== null && leader.session === sessionId(view.session);
 }
-
-/** The members that report a running primary and whose sessions are alive; sorted. */
-export const primaries = onceForEach((view: View): readonly string[] => {
-  const names = new Set<string>();
-  for (const [name, key] of view.consul.keys?.members ?? []) {
-    if (name !== view.self.name && key.session !== null && isRunningPrimary(key.value)) names.add(name);
-  }
-  if (freshLook(view.local)?.role === 'primary') names.add(view.self.name);
-  return [...names].sort();
-});
 
 /** Where the present timeline begins; null = not known. */
 export function beginningOf({ history }: LocalView, look: ServerLook): Lsn | null {

@@ -13,7 +13,7 @@ import { leadProblems } from '../../manage/plan/problems.ts';
 import { hasRoom, retentionProblems, roomProblem } from '../../slots/plan/budget.ts';
 import { isDownForCopy } from '../../slots/plan/copy.ts';
 import { isFeedbackOverruled } from '../../slots/plan/feedback.ts';
-import { isTakenByAnother, rivalsOf, severalPrimaries } from '../../slots/plan/leader-key.ts';
+import { isTakenByAnother, primaries, rivalsOf, severalPrimaries } from '../../slots/plan/leader-key.ts';
 import { outrunBecause } from '../../slots/view/former-primary.ts';
 import { nativeProblems } from '../../slots/plan/native-problems.ts';
 import { pluginProblems } from '../../slots/plan/output-plugins.ts';
@@ -44,7 +44,6 @@ import {
   isUnconfirmed,
   missingAmong,
   physicalSlots,
-  primaries,
 } from '../../turn/select.ts';
 import { modeOf, siteOf } from '../../turn/site.ts';
 import type { Memory, View } from '../../turn/view.ts';

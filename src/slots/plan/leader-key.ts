@@ -1,10 +1,12 @@
+import { onceForEach } from '../../base/once.ts';
+import { primariesIn } from '../../cluster/members.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerTrouble } from '../../domain/server.ts';
 import { answeringServer } from '../../turn/health.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { refusalOf } from '../../turn/refusal.ts';
-import { freshLook, holdsLeader, primaries, sessionId } from '../../turn/select.ts';
+import { freshLook, holdsLeader, sessionId } from '../../turn/select.ts';
 import { leadingTerm } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
 import { mayBeOutrun, outrunBecause } from '../view/former-primary.ts';
@@ -91,8 +93,14 @@ function isAlone(view: View): boolean {
   return rivalsOf(view).length === 0;
 }
 
-export function rivalsOf(view: View): readonly string[] {
-  return primaries(view).filter((name) => name !== view.self.name);
+/** The other members that report a running primary and whose sessions are alive. */
+export const rivalsOf = onceForEach(({ consul: { keys }, self }: View): readonly string[] =>
+  keys === null ? [] : primariesIn(keys).filter((name) => name !== self.name),
+);
+
+/** With this member, if its server answers as a primary. One that refuses the agent's login still accepts writes. Sorted. */
+export function primaries(view: View): readonly string[] {
+  return answeringServer(view.local)?.role === 'primary' ? [...rivalsOf(view), view.self.name].sort() : rivalsOf(view);
 }
 
 /** Why no slot may be changed: there are several primaries. A lease prevents that. */
