@@ -9,6 +9,7 @@ import { textOf } from '../../src/domain/hints/hint.ts';
 import { timeoutMs, untilNoProblem, untilProblem, untilReady, untilVerdict } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { untilFinding } from '../support/hints/follow.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
 import { run } from '../sandbox/run.ts';
 import { slotkeeperScript } from '../sandbox/cluster.ts';
@@ -140,6 +141,26 @@ describe('evidence in the default mode, on PostgreSQL 18', { timeout: 4 * timeou
     await writeFile(join(beta().server.configDir, 'pg_hba.conf'), 'host all all all reject\n');
     await beta().server.launch();
     await beta().agent.start();
+    await untilProblem(alpha(), 'two_primaries');
+    await expect
+      .poll(async () => textOf(splitIn(await cluster().read())?.fix ?? null), { timeout: timeoutMs })
+      .toMatch(/^beta was promoted \(timeline 2\).*; stop PostgreSQL on alpha/);
+    await untilProblem(beta(), 'two_primaries');
+    await beta().server.stop();
+    await untilNoProblem(alpha(), 'two_primaries');
+  });
+
+  test('doctor does not simply give up a stopped server that was promoted after the leader', async () => {
+    const { member, advice } = await untilFinding(beta(), 'server');
+    expect(member).toBe('beta');
+    expect(advice).toMatch(/^decide first.*timeline 2 here, 1 on alpha.*copy this data directory/);
+  });
+
+  test("two primaries are reported if the older one refuses its agent's login", async () => {
+    refereeOf(cluster()).expect({ exempt: { oneWritable: 'the test starts a second primary' } });
+    await alpha().server.stop();
+    await writeFile(join(alpha().server.configDir, 'pg_hba.conf'), 'host all all all reject\n');
+    await Promise.all([alpha().server.launch(), beta().server.launch()]);
     await untilProblem(alpha(), 'two_primaries');
     await expect
       .poll(async () => textOf(splitIn(await cluster().read())?.fix ?? null), { timeout: timeoutMs })

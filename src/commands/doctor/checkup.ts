@@ -3,7 +3,7 @@ import { inProse } from '../../base/command.ts';
 import type { Concern } from '../../cluster/concern.ts';
 import { clusterConfigOf, configIn } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
-import { currentStatus, primariesIn, seesNoKeys } from '../../cluster/members.ts';
+import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { mostInFirstFormat } from '../../cluster/status-format.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
@@ -25,6 +25,7 @@ import { mayRestartFor } from '../../slots/view/method.ts';
 import { freshLook } from '../../turn/select.ts';
 import { modeOf, siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
+import { startHint, type StoppedData, unknownData } from './start-hint.ts';
 
 /** One prerequisite: its state, what was found, and how to correct it. */
 export interface Finding {
@@ -121,8 +122,8 @@ const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
   other: null,
 };
 
-/** The findings on this member: the prerequisites that are met, and all problems. `isStandbyData`: it is known to start as a standby. */
-export function localFindings({ view, plan }: Turn, isStandbyData = false): readonly Finding[] {
+/** The findings on this member: the prerequisites that are met, and all problems. */
+export function localFindings({ view, plan }: Turn, data: StoppedData = unknownData): readonly Finding[] {
   const member = view.self.name;
   const look = freshLook(view.local);
   const wrong = plan.problems.map((problem) => findingOf(member, problem));
@@ -145,7 +146,7 @@ export function localFindings({ view, plan }: Turn, isStandbyData = false): read
   return [
     ...agentFindings(view),
     ...sessionFindings(view),
-    ...(look === null ? [unreachable(view, isStandbyData)] : met),
+    ...(look === null ? [unreachable(view, data)] : met),
     ...wrong,
     ...(isUnchecked ? [fileCheckFinding(siteOf(view), look.privileges.role)] : []),
     ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
@@ -266,22 +267,12 @@ function walLevelOf(look: ServerLook): string {
   return `${walLevel} (effective level: ${effectiveWalLevel}; PostgreSQL raises it while logical slots exist)`;
 }
 
-/** Starting a primary's data is safe only if no other member has been promoted since. */
-function startHint({ self, consul: { keys } }: View, isStandbyData: boolean): Advice {
-  if (isStandbyData) return step.startStandby(self.name);
-  const last = keys?.leaderHistory?.value?.at(-1)?.leader;
-  const other = [...(keys === null ? [] : primariesIn(keys)), last ?? self.name].find((name) => name !== self.name);
-  if (other !== undefined)
-    return hint`do not start it as it is: the last primary is ${inProse(other)}, and nothing shows that this server would start as a standby; ${step.rejoin(self.name)}`;
-  return hint`make sure that no standby has been promoted, also none without a running agent; then ${step.startPrimary(self.name)}`;
-}
-
-function unreachable(view: View, isStandbyData: boolean): Finding {
+function unreachable(view: View, data: StoppedData): Finding {
   const { self, local } = view;
   const found = local.contact.kind === 'broken' ? local.contact.why : 'it has not been checked';
   const isOurs = local.trouble === 'not_running' && modeOf(view) === 'observe';
   const usual = local.trouble === null ? null : troubleFixes[local.trouble];
-  const fix = isOurs ? startHint(view, isStandbyData) : usual;
+  const fix = isOurs ? startHint(view, data) : usual;
   return { member: self.name, subject: 'server', state: 'error', found: `cannot query PostgreSQL: ${found}`, fix };
 }
 

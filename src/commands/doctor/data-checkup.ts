@@ -7,7 +7,6 @@ import { settingsIn } from '../../postgres/conf/conf-text.ts';
 import { systemIdentifierIn } from '../../postgres/files/control-data.ts';
 import { dataDirectory } from '../../postgres/files/data-directory.ts';
 import { textOf } from '../../postgres/files/durable-file.ts';
-import { isStandbyOnDisk, majorOnDisk } from '../../postgres/files/recovery-signal.ts';
 import { configOf } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { type Finding, findingOf } from './checkup.ts';
@@ -22,13 +21,6 @@ export async function dataFindings(view: View, dataDir: string): Promise<readonl
     ...foreignProblems(view, identifier).map((problem) => findingOf(view.self.name, problem)),
     ...overriddenFindings(view, altered),
   ];
-}
-
-/** False also if the directory cannot be read. */
-export async function startsAsStandby(dataDir: string): Promise<boolean> {
-  const directory = dataDirectory(dataDir);
-  const major = await majorOnDisk(directory).catch(() => null);
-  return major !== null && isStandbyOnDisk(directory, major).catch(() => false);
 }
 
 /** The agent itself sets these with ALTER SYSTEM. */

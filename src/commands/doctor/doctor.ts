@@ -25,12 +25,13 @@ import { patroniKeys } from './beside-patroni.ts';
 import { bootUnitFinding, bootUnits } from './boot-units.ts';
 import { clusterFindings, type Finding, localFindings, merged, restFinding } from './checkup.ts';
 import { consulFindings } from './consul-checkup.ts';
-import { dataFindings, startsAsStandby } from './data-checkup.ts';
+import { dataFindings } from './data-checkup.ts';
 import { environmentFindings } from './environment-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
 import { restartFindings } from './restart-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
 import { ignoreSkipped, type Skip, type SkippedCheck, skippedIn, skippedLines } from './skipped.ts';
+import { type StoppedData, stoppedData, unknownData } from './start-hint.ts';
 import { subscriptionFindings } from './subscription-checkup.ts';
 import { takeoverLines } from './takeover/difference.ts';
 import { previewTakeover } from './takeover/preview.ts';
@@ -114,7 +115,7 @@ export async function diagnoseFrom(
     ...(await consulFindings(config, signal, skip)),
     ...(await upkeepFindings(config, signal, turn.view, skip)),
     ...(await subscriptionFindings(turn.view, config, signal)),
-    ...(await examine(turn, signal, memberAccess(config), ofPatroni, await startsAsStandby(config.postgresql.dataDir))),
+    ...(await examine(turn, signal, memberAccess(config), ofPatroni, await stoppedData(config.postgresql.dataDir))),
   ];
 }
 
@@ -136,18 +137,16 @@ export async function examine(
   signal: AbortSignal,
   rest?: RestAccess,
   ofPatroni: ClusterKeys | null = null,
-  isStandbyData = false,
+  data: StoppedData = unknownData,
 ): Promise<readonly Finding[]> {
   const { self, consul } = turn.view;
   const { keys } = consul;
-  if (keys === null) return localFindings(turn, isStandbyData);
+  if (keys === null) return localFindings(turn, data);
   const others = [...keys.members.keys()].filter((name) => name !== self.name).sort();
   const reported = keys.members.get(self.name)?.value?.extras?.problems ?? [];
   const checked = [
     ...clusterFindings(keys, ofPatroni),
-    ...localFindings(turn, isStandbyData).filter(
-      ({ subject }) => !(needsMemory.has(subject) && reported.includes(subject)),
-    ),
+    ...localFindings(turn, data).filter(({ subject }) => !(needsMemory.has(subject) && reported.includes(subject))),
     ...others.flatMap((name) => memberFindings(keys, name)),
   ];
   // What was just found here is newer and more exact. The running agent also knows what has failed, or has lasted too long.

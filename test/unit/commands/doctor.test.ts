@@ -120,10 +120,7 @@ describe('this server', () => {
     const local = { ...aView('beta').local, trouble: 'not_running' } as const;
     const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
     const turn = aTurn('beta', { view: { local: { ...local, contact } } });
-    const findings = await examine(turn, never, undefined, null, true);
-    expect(textOf(about(await examine(turn, never), 'server')?.fix ?? null)).toMatch(
-      /^do not start it as it is: the last primary is alpha/,
-    );
+    const findings = await examine(turn, never, undefined, null, { isStandby: true, timeline: 1 });
     expect(about(findings, 'server')).toEqual({
       member: 'beta',
       subject: 'server',
@@ -132,6 +129,23 @@ describe('this server', () => {
       fix: step.startStandby('beta'),
     });
     expect(about(findings, 'wal_level')).toBeUndefined();
+  });
+
+  it.each([
+    [1, 2, /^do not start it as it is: the last primary is alpha.*rejoin beta/],
+    [2, 1, /^decide first.*timeline 2 here, 1 on alpha.*copy this data directory, and rejoin beta/],
+    [2, 2, /^decide first/],
+    [null, 2, /^decide first.*timeline unknown here/],
+  ])('that is stopped is given up only for a later timeline: %s here, %s there', async (timeline, theirs, advice) => {
+    const { members } = someKeys();
+    const alpha = members.get('alpha')!;
+    const keys = someKeys({
+      members: new Map(members).set('alpha', { ...alpha, value: { ...alpha.value!, timeline: theirs } }),
+    });
+    const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
+    const turn = turnOf('beta', keys, { view: { local: { ...aView('beta').local, trouble: 'not_running', contact } } });
+    const findings = await examine(turn, never, undefined, null, { isStandby: false, timeline });
+    expect(textOf(about(findings, 'server')?.fix ?? null)).toMatch(advice);
   });
 
   it('without a running agent, and without a session for one', async () => {
