@@ -2,6 +2,7 @@
 
 import { inProse } from '../../base/command.ts';
 import { primariesIn } from '../../cluster/members.ts';
+import type { ClusterKeys } from '../../domain/cluster.ts';
 import { type Advice, hint } from '../../domain/hints/hint.ts';
 import { step } from '../../domain/hints/steps.ts';
 import { dataDirectory } from '../../postgres/files/data-directory.ts';
@@ -27,19 +28,45 @@ export async function stoppedData(dataDir: string): Promise<StoppedData> {
   return { isStandby, timeline: wal === null || wal.names.length === 0 ? null : wal.timeline };
 }
 
+/** Another member that is or may have been the primary after this one. */
+interface Rival {
+  readonly name: string;
+  /** Null = unknown. */
+  readonly timeline: number | null;
+  /** Whether it runs as a primary or was the last leader. Otherwise it may have been given up on purpose. */
+  readonly hasServed: boolean;
+}
+
+/** The one with the latest timeline. An unknown timeline may be later than `own`, so it ranks just above that. */
+function latestRival(keys: ClusterKeys, self: string, own: number | null): Rival | undefined {
+  const last = keys.leaderHistory?.value?.at(-1)?.leader;
+  const served = [...primariesIn(keys), ...(last === undefined ? [] : [last])];
+  const timelineOf = (name: string): number | null =>
+    keys.members.get(name)?.value?.timeline ?? (name === last ? keys.status?.value?.extras?.timeline : null) ?? null;
+  const rank = ({ timeline }: Rival): number => timeline ?? (own ?? 0) + 0.5;
+  return [...new Set([...served, ...keys.members.keys()])]
+    .filter((name) => name !== self)
+    .map((name) => ({ name, timeline: timelineOf(name), hasServed: served.includes(name) }))
+    .filter(({ timeline, hasServed }) => hasServed || isLater(timeline, own))
+    .sort((one, other) => rank(other) - rank(one))[0];
+}
+
+const isLater = (theirs: number | null, own: number | null): boolean => theirs !== null && own !== null && theirs > own;
+
 /**
  * Starting a primary's data is safe only if no other member has been promoted since, and giving it up only if one has. Consul's
  * last leader proves neither: a promoted server leads only after the former leader's session has expired.
  */
 export function startHint({ self, consul: { keys } }: View, { isStandby, timeline }: StoppedData): Advice {
   if (isStandby) return step.startStandby(self.name);
-  const start = hint`make sure that no standby has been promoted, also none without a running agent; then ${step.startPrimary(self.name)}`;
-  const last = keys?.leaderHistory?.value?.at(-1)?.leader;
-  const other = [...(keys === null ? [] : primariesIn(keys)), last ?? self.name].find((name) => name !== self.name);
-  if (other === undefined) return start;
-  const theirs = keys?.members.get(other)?.value?.timeline ?? keys?.status?.value?.extras?.timeline ?? null;
-  if (timeline !== null && theirs !== null && theirs > timeline)
-    return hint`do not start it as it is: the last primary is ${inProse(other)}, and nothing shows that this server would start as a standby; ${step.rejoin(self.name)}`;
-  const timelines = `timeline ${timeline ?? 'unknown'} here, ${theirs ?? 'unknown'} on ${inProse(other)}`;
-  return hint`decide first which server is to be the primary, because this one may have writes that ${inProse(other)} lacks (${timelines}). For this one, make sure that the server of ${inProse(other)} is stopped, and ${start}. For ${inProse(other)}, copy this data directory, and ${step.rejoin(self.name)}`;
+  const start = step.startPrimary(self.name);
+  const rival = keys === null ? undefined : latestRival(keys, self.name, timeline);
+  if (rival === undefined)
+    return hint`make sure that no standby has been promoted, also none without a running agent; then ${start}`;
+  const other = inProse(rival.name);
+  // A later timeline does not prove that it contains this one.
+  if (rival.hasServed && isLater(rival.timeline, timeline))
+    return hint`do not start it as it is: the last primary is ${other}, and nothing shows that this server would start as a standby; copy its data directory if ${other} may lack some of its writes, and ${step.rejoin(self.name)}`;
+  const timelines = `timeline ${timeline ?? 'unknown'} here, ${rival.timeline ?? 'unknown'} on ${other}`;
+  return hint`decide first which server is to be the primary, because this one and ${other} may each have writes that the other lacks (${timelines}). For this one, make sure that no other server runs as a primary, and ${start}. For ${other}, copy this data directory, and ${step.rejoin(self.name)}`;
 }

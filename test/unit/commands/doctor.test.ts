@@ -131,21 +131,34 @@ describe('this server', () => {
     expect(about(findings, 'wal_level')).toBeUndefined();
   });
 
+  const adviceWhenStopped = async (timeline: number | null, others: Record<string, Partial<Member>>) => {
+    const members = new Map(someKeys().members);
+    const alpha = members.get('alpha')!;
+    for (const [name, over] of Object.entries(others))
+      members.set(name, { ...alpha, value: { ...alpha.value!, ...over } });
+    const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
+    const local = { ...aView('beta').local, trouble: 'not_running', contact } as const;
+    const turn = turnOf('beta', someKeys({ members }), { view: { local } });
+    const findings = await examine(turn, never, undefined, null, { isStandby: false, timeline });
+    return textOf(about(findings, 'server')?.fix ?? null);
+  };
+
   it.each([
-    [1, 2, /^do not start it as it is: the last primary is alpha.*rejoin beta/],
+    [1, 2, /^do not start it as it is: the last primary is alpha.*copy its data directory.*rejoin beta/],
     [2, 1, /^decide first.*timeline 2 here, 1 on alpha.*copy this data directory, and rejoin beta/],
     [2, 2, /^decide first/],
     [null, 2, /^decide first.*timeline unknown here/],
-  ])('that is stopped is given up only for a later timeline: %s here, %s there', async (timeline, theirs, advice) => {
-    const { members } = someKeys();
-    const alpha = members.get('alpha')!;
-    const keys = someKeys({
-      members: new Map(members).set('alpha', { ...alpha, value: { ...alpha.value!, timeline: theirs } }),
-    });
-    const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
-    const turn = turnOf('beta', keys, { view: { local: { ...aView('beta').local, trouble: 'not_running', contact } } });
-    const findings = await examine(turn, never, undefined, null, { isStandby: false, timeline });
-    expect(textOf(about(findings, 'server')?.fix ?? null)).toMatch(advice);
+  ])('that is stopped is given up only for a later timeline: %s here, %s there', async (own, timeline, advice) => {
+    expect(await adviceWhenStopped(own, { alpha: { timeline } })).toMatch(advice);
+  });
+
+  it.each([
+    [{ timeline: 3 }, /^do not start it as it is: the last primary is gamma/],
+    [{ timeline: null }, /^decide first.*timeline 2 here, unknown on gamma/],
+    [{ timeline: 3, state: 'stopped' }, /^decide first.*timeline 2 here, 3 on gamma/],
+    [{ timeline: 3, role: 'replica' }, /^decide first.*timeline 2 here, 3 on gamma/],
+  ] as const)('that is stopped is compared with the member on the latest timeline: %o', async (gamma, advice) => {
+    expect(await adviceWhenStopped(2, { alpha: { timeline: 1 }, gamma })).toMatch(advice);
   });
 
   it('without a running agent, and without a session for one', async () => {
