@@ -1,8 +1,10 @@
 import { beforeAll, describe, test } from 'vitest';
-import { untilLeads } from '../../../support/cluster-state.ts';
+import { timeoutMs, untilLeads } from '../../../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../../../support/cluster.ts';
-import { followHint } from '../../../support/hints/follow.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { findingsOn, followHint } from '../../../support/hints/follow.ts';
 import { configureWith, consumeUntilCopied, untilRow } from '../../../support/hints/observed.ts';
+import { consume } from '../../../support/hints/rows.ts';
 import { editFile } from '../../../support/member-file.ts';
 
 describe('hints for an agent whose role is no superuser, with ha: observe', () => {
@@ -54,6 +56,15 @@ describe('hints for an agent whose role is no superuser, with ha: observe', () =
 
   test('native_setting: dbname', async () => {
     await configure({ method: 'native' });
+    // The standby keeps its method while the original needs older WAL or catalog rows than the copy holds.
+    await eventually(
+      async () => {
+        await alpha().server.query('select pg_log_standby_snapshot()');
+        await consume(cluster());
+        return (await findingsOn(beta())).some(({ subject }) => subject === 'native_setting');
+      },
+      { what: 'the standby to attempt native synchronization', timeoutMs, intervalMs: 500 },
+    );
     await followHint(cluster(), {
       steps: ['reloadServer'],
       at: 'beta',
