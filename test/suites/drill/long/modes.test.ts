@@ -1,4 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises';
+import { exhaustMap, interval } from 'rxjs';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseDocument } from 'yaml';
 import type { Method } from '../../../../src/domain/slot.ts';
@@ -32,6 +33,14 @@ async function startTraffic(cluster: SandboxCluster): Promise<void> {
   await writers.untilMore(20);
 }
 
+/** PostgreSQL can leave a synchronized copy behind until a catalog changes (FACTS 3), and the drill waits for the copy. */
+function startCatalogChanges(cluster: SandboxCluster): void {
+  const changes = interval(1_000)
+    .pipe(exhaustMap(() => cluster.member('alpha').server.query('analyze orders; select pg_log_standby_snapshot()')))
+    .subscribe();
+  onTestFinished(() => changes.unsubscribe());
+}
+
 async function expectIdentical(cluster: SandboxCluster, leader: string, place: DrillPlace): Promise<void> {
   const streaming = `select from pg_stat_activity where query like 'START_REPLICATION%publication_names%' and pid <> pg_backend_pid()`;
   await eventually(async () => (await cluster.member(leader).server.query(streaming)).length > 0, {
@@ -63,6 +72,7 @@ describe.each<[number, Method]>([
       `select from pg_replication_slots s where to_jsonb(s) ->> 'synced' = 'true'`,
     );
     expect(synced).toHaveLength(method === 'native' ? 1 : 0);
+    if (method === 'native') startCatalogChanges(cluster());
     const workDir = await cluster().sandbox.makeFolder('work', 'server');
     await expectIdentical(cluster(), 'alpha', { member, workDir, user: 'server' });
   });
