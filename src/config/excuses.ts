@@ -45,7 +45,7 @@ function hidesProtection(document: unknown, finding: Finding): boolean {
 
 /** Ignoring one of these would connect to another cluster or store, or with less security than the file asks for. */
 const ofConnection =
-  /^(consul\.(?!service_)|postgresql\.authentication\.|(etcd3?|zookeeper|exhibitor|raft|kubernetes)$)/;
+  /^(consul\.(?!service_|monitoring_)|postgresql\.authentication\.|(etcd3?|zookeeper|exhibitor|raft|kubernetes)$)/;
 
 /** Reads an agent's file with `field`. `declarations`: its settings. */
 export function withExcuses<T>(field: Field<T>, declarations: readonly About[]): Field<T> {

@@ -59,6 +59,12 @@ describe('a file that Patroni runs with', () => {
     expect(configOf(patch)).toMatchObject({ ...meaning, notes: [expect.stringContaining(warning)] });
   });
 
+  it('may have any value for consul.monitoring_check, which earlier releases ignore', () => {
+    const { consul, notes } = configOf({ consul: { monitoring_check: true } });
+    expect(consul).toEqual(configOf({}).consul);
+    expect(notes).toEqual([expect.stringContaining('used instead: the default')]);
+  });
+
   it('may pass options to pg_basebackup that the agent sets itself', () => {
     const { managed, unused } = configOf({
       postgresql: { basebackup: { 'wal-method': 'stream', checkpoint: 'fast' } },
