@@ -10,6 +10,8 @@ import { connectTo, type DrillRequest, using } from './request.ts';
 /** PostgreSQL's own synchronization sleeps for up to 30 s. */
 const followsWithinMs = 40_000;
 const pollMs = 200;
+/** A native copy can stand still until a catalog changes (FACTS 3). */
+const remedy = `check that the agents on both servers run; if PostgreSQL synchronizes the slot, run ANALYZE on a table in its database on the primary; then ${runAgain}`;
 
 /**
  * Nothing can be compared before the primary's position. A copy that stays there may be left from an earlier slot of that name,
@@ -40,7 +42,7 @@ async function stillBehind(
       if (position === null) return notChecked(slot, new DrillLimit('the copy was dropped during the drill', runAgain));
       if (range === null || position >= range.from) return [];
       const why = `the copy stays at ${formatLsn(position)}, behind the primary's slot, so it may be left from an earlier slot of that name`;
-      return notChecked(slot, new DrillLimit(why, `check that the agents on both servers run, and ${runAgain}`));
+      return notChecked(slot, new DrillLimit(why, remedy));
     });
     if (behind.length === 0 || clock.monotonicMs() >= deadlineMs) return behind;
     onProgress("Waiting for the copies to reach the primary's positions");
