@@ -11,7 +11,7 @@ import { connectTo, type DrillRequest, using } from './request.ts';
 const followsWithinMs = 40_000;
 const pollMs = 200;
 /** A native copy can stand still until a catalog changes (FACTS 3). */
-const remedy = `check that the agents on both servers run; if PostgreSQL synchronizes the slot, run ANALYZE on a table in its database on the primary; then ${runAgain}`;
+const remedy = `check that the agents on both servers run, and ${runAgain}; if PostgreSQL synchronizes the slot, ANALYZE a table with rows in its database on the primary just before`;
 
 /**
  * Nothing can be compared before the primary's position. A copy that stays there may be left from an earlier slot of that name,
