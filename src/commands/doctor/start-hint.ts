@@ -37,18 +37,22 @@ interface Rival {
   readonly hasServed: boolean;
 }
 
-/** The one with the latest timeline. An unknown timeline may be later than `own`, so it ranks just above that. */
-function latestRival(keys: ClusterKeys, self: string, own: number | null): Rival | undefined {
+/**
+ * The latest timeline first. An unknown timeline may be later than `own`, so it ranks just above that. A member with a primary's
+ * data counts on any timeline, because two promotions can yield the same number.
+ */
+function rivalsIn(keys: ClusterKeys, self: string, own: number | null): readonly Rival[] {
   const last = keys.leaderHistory?.value?.at(-1)?.leader;
   const served = [...primariesIn(keys), ...(last === undefined ? [] : [last])];
   const timelineOf = (name: string): number | null =>
     keys.members.get(name)?.value?.timeline ?? (name === last ? keys.status?.value?.extras?.timeline : null) ?? null;
+  const hasPrimaryData = (name: string): boolean => keys.members.get(name)?.value?.role === 'primary';
   const rank = ({ timeline }: Rival): number => timeline ?? (own ?? 0) + 0.5;
   return [...new Set([...served, ...keys.members.keys()])]
     .filter((name) => name !== self)
     .map((name) => ({ name, timeline: timelineOf(name), hasServed: served.includes(name) }))
-    .filter(({ timeline, hasServed }) => hasServed || isLater(timeline, own))
-    .sort((one, other) => rank(other) - rank(one))[0];
+    .filter(({ name, timeline, hasServed }) => hasServed || hasPrimaryData(name) || isLater(timeline, own))
+    .sort((one, other) => rank(other) - rank(one));
 }
 
 const isLater = (theirs: number | null, own: number | null): boolean => theirs !== null && own !== null && theirs > own;
@@ -60,13 +64,14 @@ const isLater = (theirs: number | null, own: number | null): boolean => theirs !
 export function startHint({ self, consul: { keys } }: View, { isStandby, timeline }: StoppedData): Advice {
   if (isStandby) return step.startStandby(self.name);
   const start = step.startPrimary(self.name);
-  const rival = keys === null ? undefined : latestRival(keys, self.name, timeline);
+  const rivals = keys === null ? [] : rivalsIn(keys, self.name, timeline);
+  const [rival] = rivals;
   if (rival === undefined)
     return hint`make sure that no standby has been promoted, also none without a running agent; then ${start}`;
   const other = inProse(rival.name);
   // A later timeline does not prove that it contains this one.
   if (rival.hasServed && isLater(rival.timeline, timeline))
     return hint`do not start it as it is: the last primary is ${other}, and nothing shows that this server would start as a standby; copy its data directory if ${other} may lack some of its writes, and ${step.rejoin(self.name)}`;
-  const timelines = `timeline ${timeline ?? 'unknown'} here, ${rival.timeline ?? 'unknown'} on ${other}`;
-  return hint`decide first which server is to be the primary, because this one and ${other} may each have writes that the other lacks (${timelines}). For this one, make sure that no other server runs as a primary, and ${start}. For ${other}, copy this data directory, and ${step.rejoin(self.name)}`;
+  const theirs = rivals.map((each) => `${each.timeline ?? 'unknown'} on ${inProse(each.name)}`).join(', ');
+  return hint`decide first which server is to be the primary (timeline ${String(timeline ?? 'unknown')} here, ${theirs}). Each of them may have writes that no other has, and so may a standby that was promoted without a running agent. To keep this server, make sure that no other runs as a primary, and ${start}. To keep another, copy this data directory, and ${step.rejoin(self.name)}`;
 }

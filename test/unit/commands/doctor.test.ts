@@ -156,6 +156,8 @@ describe('this server', () => {
     [{ timeline: 3 }, /^do not start it as it is: the last primary is gamma/],
     [{ timeline: null }, /^decide first.*timeline 2 here, unknown on gamma/],
     [{ timeline: 3, state: 'stopped' }, /^decide first.*timeline 2 here, 3 on gamma/],
+    [{ timeline: 2, state: 'stopped' }, /^decide first.*timeline 2 here, 2 on gamma, 1 on alpha\)/],
+    [{ timeline: 2, role: 'replica' }, /^decide first.*timeline 2 here, 1 on alpha\)/],
     [{ timeline: 3, role: 'replica' }, /^decide first.*timeline 2 here, 3 on gamma/],
   ] as const)('that is stopped is compared with the member on the latest timeline: %o', async (gamma, advice) => {
     expect(await adviceWhenStopped(2, { alpha: { timeline: 1 }, gamma })).toMatch(advice);
