@@ -3,9 +3,12 @@
 import { readFile } from 'node:fs/promises';
 import process from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
+import { readLastTerm } from '../../../src/manage/postgres/files/term-file.ts';
+import { dataDirectory } from '../../../src/postgres/files/data-directory.ts';
 import { eventually } from '../eventually.ts';
 import type { Member } from './hosts.ts';
 import type { Lab } from './lab.ts';
+import { dataDirOf } from './member-file.ts';
 import type { Disaster, Round } from './random-plan.ts';
 import type { Trial } from './trial.ts';
 
@@ -22,12 +25,13 @@ export const disasters: Readonly<Record<Disaster['name'], Play>> = {
   'empty-boot': async (trial, { stopOrder, bootOrder }, { seconds }) => {
     const { lab } = trial;
     for (const role of stopOrder) await lab.agents.stop(trial[role], 'SIGTERM');
+    const interrupted = await interruptedSuccessor(trial);
     await lab.consul.replace();
     for (const [at, role] of bootOrder.entries()) {
       if (at > 0) await delay(seconds * 1_000);
       await lab.agents.start(trial[role]);
     }
-    await untilWrites(lab, null);
+    await untilWrites(lab, interrupted);
   },
   'leader-lost-with-consul': async ({ lab, leader, first }) => {
     await lab.agents.stop(leader, 'SIGKILL');
@@ -56,6 +60,15 @@ export const disasters: Readonly<Record<Disaster['name'], Play>> = {
     await untilWrites(lab, leader);
   },
 };
+
+/** The standby whose agent was stopped after it had won the key, and before it had recorded that its data is a primary's. */
+async function interruptedSuccessor({ lab, first, second }: Trial): Promise<Member | null> {
+  const last = ((await lab.consul.read('slotkeeper/terms')) as { leader: string }[]).at(-1);
+  const successor = [first, second].find((standby) => standby === last?.leader);
+  if (successor === undefined) return null;
+  const { term } = await readLastTerm(dataDirectory(dataDirOf(lab.network, successor)), successor);
+  return term?.led === undefined ? successor : null;
+}
 
 /** `operatorOn`: the member whose `status` the operator reads; null = none may be needed. */
 async function untilWrites(lab: Lab, operatorOn: Member | null): Promise<void> {
