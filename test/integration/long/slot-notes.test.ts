@@ -21,6 +21,8 @@ describe.each(await eachPostgres())('notes of slots in the WAL of PostgreSQL $ve
   let agent: LocalServer;
   let isOver = false;
   let looking: Promise<unknown>;
+  /** The last WAL file of each server's setup. */
+  let setUpIn: readonly string[];
   const archiveOf = ({ home }: PostgresServer): string => join(home, 'archive');
 
   beforeAll(async () => {
@@ -41,6 +43,14 @@ describe.each(await eachPostgres())('notes of slots in the WAL of PostgreSQL $ve
       consumer.start();
       consumers.push(consumer);
     }
+    // The first server has run for longer. This restarts the timers for checkpoints and for archiving on both at once.
+    await Promise.all(servers.map((server) => server.query('checkpoint')));
+    setUpIn = await Promise.all(
+      servers.map(async (server) => {
+        const [last] = await server.query<{ file: string }>('select pg_walfile_name(pg_switch_wal() - 1) as file');
+        return last?.file ?? '';
+      }),
+    );
     const [watched] = servers;
     if (watched === undefined) throw new Error('no server');
     agent = localServer(watched);
@@ -83,7 +93,11 @@ describe.each(await eachPostgres())('notes of slots in the WAL of PostgreSQL $ve
 
   test('bring no file into the archive of a server on which nothing happens', async () => {
     const counts = async (): Promise<readonly number[]> =>
-      Promise.all(servers.map(async (server) => (await readdir(archiveOf(server))).length));
+      Promise.all(
+        servers.map(
+          async (server, at) => (await readdir(archiveOf(server))).filter((file) => file > (setUpIn[at] ?? '')).length,
+        ),
+      );
     // The last of it is settled: a record of what runs, a checkpoint, and a file for both.
     await delay(45_000);
     const before = await counts();
