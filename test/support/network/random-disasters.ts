@@ -48,8 +48,7 @@ export const disasters: Readonly<Record<Disaster['name'], Play>> = {
   'candidate-dies': async ({ lab, leader, first, isSynchronous }, { step }) => {
     const isAt = {
       key: async () => (await lab.consul.holderOfLeaderKey()) === first,
-      term: async () =>
-        JSON.stringify(((await lab.consul.read('slotkeeper/terms')) as unknown[]).at(-1)).includes(first),
+      term: async () => (await lastElected(lab)) === first,
       sync: async () => ((await lab.consul.read('sync')) as { leader?: string } | null)?.leader === first,
       promoted: async () => (await lab.sql(first, 'SELECT WHERE NOT pg_is_in_recovery()')).length > 0,
     }[step === 'sync' && !isSynchronous ? 'term' : step];
@@ -61,10 +60,14 @@ export const disasters: Readonly<Record<Disaster['name'], Play>> = {
   },
 };
 
+async function lastElected(lab: Lab): Promise<string | undefined> {
+  return ((await lab.consul.read('slotkeeper/terms')) as { leader: string }[]).at(-1)?.leader;
+}
+
 /** The standby whose agent was stopped after it had won the key, and before it had recorded that its data is a primary's. */
 async function interruptedSuccessor({ lab, first, second }: Trial): Promise<Member | null> {
-  const last = ((await lab.consul.read('slotkeeper/terms')) as { leader: string }[]).at(-1);
-  const successor = [first, second].find((standby) => standby === last?.leader);
+  const elected = await lastElected(lab);
+  const successor = [first, second].find((standby) => standby === elected);
   if (successor === undefined) return null;
   const { term } = await readLastTerm(dataDirectory(dataDirOf(lab.network, successor)), successor);
   return term?.led === undefined ? successor : null;
