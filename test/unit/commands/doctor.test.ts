@@ -163,6 +163,12 @@ describe('this server', () => {
     expect(await adviceWhenStopped(2, { alpha: { timeline: 1 }, gamma })).toMatch(advice);
   });
 
+  it('that is stopped says what else it takes to keep a server on an earlier timeline', async () => {
+    const advice = await adviceWhenStopped(2, { alpha: { timeline: 1 } });
+    expect(advice).toContain('Do the same for each standby that has followed a server that you give up');
+    expect(advice).toContain('leads only after the steps in `slotkeeper explain older_timeline`');
+  });
+
   it('without a running agent, and without a session for one', async () => {
     const { members } = someKeys();
     const keys = someKeys({ members: new Map([...members].filter(([name]) => name !== 'beta')) });
