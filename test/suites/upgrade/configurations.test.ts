@@ -66,7 +66,8 @@ function mayDiffer(path: string, released: string, now: string | undefined): boo
 /** Settings for which the default is unsafe, if their key is misspelled or their value is invalid. See `config/excuses.ts`. */
 const staysRefused = {
   file: /^(consul\.(ssl|http_auth|enterprise_namespace|partition|capath|tls_server_name)|postgresql\.(authentication|superuser)\..*|postgresql\.pg_hba_\w+)$/,
-  cluster: /^(slot|synchronus_mode|postgresql\.(pg_hba_\w+|pre_promote)|.*slots\.orders\.publications)$/,
+  cluster:
+    /^(slot(\..*)?|synchronus_mode|synchronous_mod|postgresql\.(pg_hba_\w+|pre_promote)|.*slots\.orders\.publications)$/,
 };
 const promised = fuzzed.flatMap(({ path, input }) => (staysRefused[input.place].test(path.join('.')) ? [] : [input]));
 
