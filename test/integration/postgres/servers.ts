@@ -9,6 +9,7 @@ import { findPostgres } from '../../sandbox/locate.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { clusterMajors, postgresMajors, postgresMajorsSince } from '../../support/majors.ts';
 import { systemClock } from '../../support/system-clock.ts';
+import { eventually } from '../../support/eventually.ts';
 
 /** The servers that the tests run on; see `clusterMajors` for how to name others. */
 export async function postgresUnderTest(): Promise<readonly PostgresBinaries[]> {
@@ -99,4 +100,14 @@ export function logicalSlot(slots: readonly Slot[], name: string): LogicalSlot {
 
 function bigintAsText(_key: string, value: unknown): unknown {
   return typeof value === 'bigint' ? value.toString() : value;
+}
+
+/** For a free slot. The action gives up after 250 ms, which a busy machine can exceed although nobody uses the slot. */
+export async function untilFailoverIsSet(
+  server: LocalServer,
+  slot: Parameters<LocalServer['setFailover']>[0],
+): Promise<void> {
+  await eventually(() => server.setFailover(slot, never).then(() => true), {
+    what: `the failover option of ${slot.name}`,
+  });
 }
