@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LogicalSlot, Slot } from '../../../src/domain/slot.ts';
+import { hasState } from '../../../src/postgres/connection/expected-error.ts';
 import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { type Credentials, defaultTimeouts, type LocalServerSettings } from '../../../src/postgres/settings.ts';
@@ -107,7 +108,12 @@ export async function untilFailoverIsSet(
   server: LocalServer,
   slot: Parameters<LocalServer['setFailover']>[0],
 ): Promise<void> {
-  await eventually(() => server.setFailover(slot, never).then(() => true), {
-    what: `the failover option of ${slot.name}`,
-  });
+  const outcome = await eventually(
+    async () => {
+      const [result] = await Promise.allSettled([server.setFailover(slot, never)]);
+      return result.status === 'rejected' && hasState(result.reason, sqlstate.objectInUse) ? null : result;
+    },
+    { what: `the failover option of ${slot.name}` },
+  );
+  if (outcome.status === 'rejected') throw outcome.reason;
 }
