@@ -12,7 +12,7 @@ export interface Recording {
   readonly restorePoints: readonly string[];
 }
 
-export const releases: readonly string[] = ['498a554', '8279f3e', 'a3254266', 'b0ea093c', '80b7195e'];
+export const releases: readonly string[] = ['498a554', '8279f3e', 'a3254266', 'b0ea093c', '80b7195e', '459f414f'];
 
 /** The releases that the program itself must know: the last build of each version but its own. */
 export function earlierReleases(): readonly string[] {
