@@ -31,8 +31,8 @@ export interface ConnectOptions {
   /** Wait for any time after the statement timeout. Some work on slots ignores it, and would go on without its client. */
   readonly mayOverrun?: boolean;
   readonly applicationName?: string;
-  /** Further settings of the session. */
-  readonly settings?: Readonly<Record<string, string>>;
+  /** Further settings of the session; null = its default is not overridden. */
+  readonly settings?: Readonly<Record<string, string | null>>;
 }
 
 /** Shared by connections that are opened often. Each field saves a round trip. */

@@ -17,7 +17,11 @@ const ours: Readonly<Record<string, string>> = {
   lock_timeout: '0',
   idle_in_transaction_session_timeout: '0',
   local_preload_libraries: '',
+  // Some errors are expected, and the session is used after them.
+  exit_on_error: 'off',
   standard_conforming_strings: 'on',
+  array_nulls: 'on',
+  quote_all_identifiers: 'off',
   bytea_output: 'hex',
   DateStyle: 'ISO',
   IntervalStyle: 'postgres',
@@ -36,19 +40,21 @@ const ours: Readonly<Record<string, string>> = {
 
 /**
  * The `options` of a connection, as libpq has them. `client_encoding` is sent by `pg` itself. With the server's `major`
- * they replace `withoutNewerTimeouts`.
+ * they replace `withoutNewerTimeouts`. Null in `further` keeps the default.
  */
 export function sessionOptions(
   statementTimeoutMs: number,
   major = 0,
-  further: Readonly<Record<string, string>> = {},
+  further: Readonly<Record<string, string | null>> = {},
 ): string {
   const newer = {
     ...(major >= 14 ? { idle_session_timeout: '0' } : {}),
     ...(major >= 17 ? { transaction_timeout: '0' } : {}),
   };
   return Object.entries({ ...ours, ...newer, ...further, statement_timeout: String(statementTimeoutMs) })
-    .map(([name, value]) => `-c ${name}=${value.replaceAll(/[\\ ]/g, '\\$&')}`)
+    .flatMap(([name, value]: [string, string | null]) =>
+      value === null ? [] : `-c ${name}=${value.replaceAll(/[\\ ]/g, '\\$&')}`,
+    )
     .join(' ');
 }
 

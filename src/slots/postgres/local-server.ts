@@ -138,8 +138,10 @@ export function createLocalServer(
   const prober = createProber(pool, clock, timeouts.advanceMs);
   const closing = new AbortController();
   const pace = { clock, awaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
-  const briefly = (database: string, signal: AbortSignal, { forPerson = false } = {}): Promise<Connection> =>
-    pool.admit('short', () => open({ forPerson }, signal, database), signal);
+  const briefly = (database: string, signal: AbortSignal, options: Partial<ConnectOptions> = {}): Promise<Connection> =>
+    pool.admit('short', () => open(options, signal, database), signal);
+  const withPreloads = (database: string, signal: AbortSignal): Promise<Connection> =>
+    briefly(database, signal, { known, settings: { local_preload_libraries: null } });
   // The verdicts depend on this check, so a look waits for it.
   const pluginPace = { clock, awaitedMs: timeouts.lookMs };
   const pluginFacts = watchPlugins(ask, (signal) => briefly(address.database, signal), pluginPace, closing.signal);
@@ -147,7 +149,7 @@ export function createLocalServer(
   const reserveFacts = watchReserve(ask, pace, closing.signal);
   const promotionFacts = watchPromotion(
     directory,
-    { ask, run: pool.run.bind(pool), connect: (database, signal) => briefly(database, signal, { forPerson: true }) },
+    { ask, run: pool.run.bind(pool), connect: withPreloads },
     pace,
     closing.signal,
   );

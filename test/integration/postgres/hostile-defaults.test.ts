@@ -40,6 +40,9 @@ const hostile: Readonly<Record<string, string>> = {
   row_security: 'off',
   default_tablespace: 'nowhere',
   client_min_messages: 'debug5',
+  exit_on_error: 'on',
+  array_nulls: 'off',
+  quote_all_identifiers: 'on',
 };
 /** These two end a session, and can't be named to an older server: they are in force until the first statement. */
 const newer: readonly (readonly [since: number, name: string, value: string])[] = [

@@ -18,6 +18,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { refuseRunningUpstream } from '../../../src/commands/promote/other-primary.ts';
 import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
+import { parseLsn } from '../../../src/domain/lsn.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { openFiles } from '../../../src/slots/postgres/sql/open-catalogs.ts';
 import { writeOwned } from '../../sandbox/base-backup.ts';
@@ -393,6 +394,27 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
     await expect.poll(found, { timeout: 60_000 }).toMatchObject([{ kind: 'catalogs', database: 'postgres' }]);
     await preload('');
     await expect.poll(found, { timeout: 60_000 }).toEqual([]);
+  });
+
+  test.each([
+    ['database postgres', 'default_transaction_isolation = serializable', undefined],
+    ['role postgres', 'default_transaction_isolation = serializable', undefined],
+    ['role postgres in database postgres', 'local_preload_libraries = missing', 'not_possible'],
+  ])('a default that stops no consumer after the promotion is no obstacle: %s, %s', async (owner, setting, cause) => {
+    await primary.withClient(async (session) => {
+      await session.query(`alter ${owner} set ${setting}`);
+      const adapter = localServer(standby);
+      try {
+        const [{ end } = { end: '' }] = (await session.query<{ end: string }>('select pg_current_wal_lsn() as end'))
+          .rows;
+        await eventually(async () => (await adapter.look(never)).replayedLsn! >= parseLsn(end)!, { what: 'replay' });
+        const look = await lookAt(standby, (seen) => 'promotionObstacles' in seen);
+        expect([look.promotionObstacles, look.unmadeChecks?.[0]?.cause]).toEqual([[], cause]);
+      } finally {
+        await Promise.all([adapter.close(), session.query(`alter ${owner} reset all`)]);
+      }
+    });
+    await eventually(() => standby.query('select'), { what: 'the former defaults' });
   });
 
   test('catalogs count as not checked if pg_hba.conf admits no new session', async () => {

@@ -67,7 +67,7 @@ export function watchPromotion(
     if (isInDoubt || findings.isPartial === true) doubts += 1;
     return {
       ...findings,
-      round: round + Number(found.length === 0),
+      round: found.length === 0 ? round + 1 : round,
       startedAtWallMs,
       configReadAt,
       settings,
@@ -81,9 +81,10 @@ export function watchPromotion(
     const { result, unmade } = await latest(inputs, (before) => check(look, before));
     if (result?.startedAtWallMs !== look.startedAtWallMs) return { result: null, unmade };
     const { lasting, confirmed, unchecked: why } = result;
+    const cause = result.keepsFailing === true ? 'keeps_failing' : 'not_possible';
     return {
       result: { promotionObstacles: [...lasting, ...confirmed] },
-      unmade: why === undefined || unmade.length > 0 ? unmade : [{ subject: 'promotion', cause: 'not_possible', why }],
+      unmade: why === undefined || unmade.length > 0 ? unmade : [{ subject: 'promotion', cause, why }],
     };
   };
 }

@@ -40,3 +40,16 @@ FROM unnest(string_to_array($1, ' ')) path,
     read: oneRow(openedRow),
   };
 }
+
+/** Whether the session's role has its own list of libraries to load at a login to that database. Works in any database. */
+export function hasOwnPreloads(database: string): Statement<boolean> {
+  return {
+    verb: "read the defaults of the agent's role",
+    text: `
+SELECT FROM pg_db_role_setting s JOIN pg_roles r ON r.oid = s.setrole, unnest(s.setconfig) setting
+WHERE r.rolname = session_user AND setting ~ '^(local|session)_preload_libraries='
+  AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = $1))`,
+    values: [database],
+    read: (rows) => rows.length > 0,
+  };
+}

@@ -17,7 +17,11 @@ const errorWith = (state: string | null) => new ServerError('refused', 'refused'
 test.each([
   ['58P01', 'an obstacle'],
   ['55000', 'an obstacle'],
-  ['ZZ999', 'an obstacle'],
+  ['XX001', 'an obstacle'],
+  ['ZZ999', 'no evidence'],
+  ['0A000', 'no evidence'],
+  ['53200', 'no evidence'],
+  ['53400', 'no evidence'],
   ['53300', 'no evidence'],
   ['40001', 'no evidence'],
   ['55P03', 'no evidence'],
@@ -92,6 +96,21 @@ test('a database stays unchecked while the others pass, and is forgotten with it
   await check();
   expect(await check()).toMatchObject({ found: [{ database: 'shop' }], unchecked });
   expect(await check([])).toEqual({ found: [] });
+});
+
+test.each([
+  ['a lock', '55P03', true],
+  ['a missing right', '28000', undefined],
+])('whether a check that lasts without a result counts as failing: %s', async (_, state, keepsFailing) => {
+  let nowMs = 0;
+  const errors = new Map([['shop', state]]);
+  const check = catalogsWith(errors, { ...systemClock, monotonicMs: () => nowMs });
+  expect((await check()).keepsFailing).toBeUndefined();
+  nowMs = 60_000;
+  const { found, keepsFailing: fails } = await check();
+  expect([found, fails]).toEqual([[], keepsFailing]);
+  errors.clear();
+  expect(await check()).toEqual({ found: [] });
 });
 
 test('the first call checks every database, and one that runs out of time says so', async () => {
