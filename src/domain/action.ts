@@ -151,7 +151,7 @@ export interface ActionKinds {
     result: boolean;
   };
   /** On a standby: reads the WAL of a slot that PostgreSQL synchronizes, up to `target`, without moving the slot. */
-  probe_slot: { fields: { slot: string; database: string; target: Lsn }; result: null };
+  probe_slot: { fields: { slot: string; database: string; target: Lsn }; result: { readonly readMs: number } };
   /** Checks an idle logical slot of a primary without moving it. True = it has no undelivered changes. */
   check_drained: { fields: { slot: string; database: string }; result: boolean };
   /** On a standby: ends the stream of a consumer that reads from this copy instead of from the primary. */
@@ -304,6 +304,8 @@ export interface ActionFailure {
   readonly sessionDead: boolean;
   /** A transaction was refused because something has changed since the view. Nothing is wrong: the next view decides again. */
   readonly refused: boolean;
+  /** No session could be opened, so the error says nothing about the action's subject. */
+  readonly isAtLogin?: true;
   /** A file copy has failed before it stopped the server. */
   readonly isBeforeRestart?: true;
 }

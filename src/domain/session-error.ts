@@ -1,8 +1,3 @@
-/** The session was refused, ended or canceled, or another one held the object. That says nothing about the object. */
-export function isAboutSession(sqlstate: string | null | undefined): boolean {
-  return /^(08|28|40|53300|55006|55P03|57)/.test(sqlstate ?? '');
-}
-
 /** A file is missing, unreadable or damaged, or the server has failed internally. No setting of a session causes these. */
 export function isAboutFiles(sqlstate: string | null | undefined): boolean {
   return /^(58|XX|42809)/.test(sqlstate ?? '');

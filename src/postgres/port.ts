@@ -78,8 +78,14 @@ export interface LocalServer {
   ): Promise<Lsn | null>;
   /** On a primary: whether an idle logical slot has no undelivered changes. False also if PostgreSQL cannot determine that. */
   isDrained(slot: { name: string; database: string }, signal: AbortSignal): Promise<boolean>;
-  /** On a standby (17+): reads the slot's WAL up to `target`, for a limited time. Throws what its consumer would get. */
-  probeSlot(slot: { name: string; database: string; target: Lsn }, signal: AbortSignal): Promise<null>;
+  /**
+   * On a standby (17+): reads the slot's WAL up to `target`, for a limited time. Throws what its consumer would get, or a timeout
+   * if replay does not reach the slot. `readMs` leaves out that wait.
+   */
+  probeSlot(
+    slot: { name: string; database: string; target: Lsn },
+    signal: AbortSignal,
+  ): Promise<{ readonly readMs: number }>;
   /** `pg_sync_replication_slots()` (17+), unless PostgreSQL's own slot sync worker is running. */
   syncSlots(signal: AbortSignal): Promise<void>;
   /** Creates the slot with WAL reserved at once, unless a slot of that name exists. */

@@ -92,6 +92,8 @@ export interface Failure {
   readonly message: string;
   readonly sqlstate: string | null;
   readonly trouble: ServerTrouble | null;
+  /** Of a read of a copy: the error that has shown that it does not decode. Later attempts without evidence do not clear it. */
+  readonly decodingError?: string;
   /** Of a file copy: the last attempt did not stop the server. */
   readonly isBeforeRestart?: true;
 }

@@ -1,11 +1,12 @@
 import { open, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import pg from 'pg';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { assess } from '../../src/cluster/assessment.ts';
 import { splitIn } from '../../src/cluster/split.ts';
 import { leaderName } from '../../src/domain/cluster.ts';
 import { textOf } from '../../src/domain/hints/hint.ts';
+import { localServer, never } from '../integration/postgres/servers.ts';
 import { timeoutMs, untilNoProblem, untilProblem, untilReady, untilVerdict } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
@@ -34,6 +35,43 @@ describe('evidence in the default mode, on PostgreSQL 18', { timeout: 4 * timeou
       .poll(() => beta().server.query(synced), { timeout: timeoutMs })
       .toEqual([{ slot_name: 'synchronized' }]);
     await untilReady(cluster(), slots, ['beta'], 'alpha');
+  });
+
+  test('a synchronized copy that is beyond replay is read as soon as replay has reached it', async () => {
+    const [primary, standby] = [alpha().server, beta().server];
+    const adapter = localServer(standby);
+    onTestFinished(() => adapter.close());
+    const found = async (condition: string): Promise<boolean> =>
+      (await standby.query(`select from pg_replication_slots where ${condition}`)).length > 0;
+    // PostgreSQL's worker waits for replay instead if the slot's restart position moves.
+    await eventually(
+      async () => {
+        await standby.query('select pg_wal_replay_resume()');
+        await consume();
+        await standby.untilReplayed(primary);
+        const [{ at } = { at: '' }] = await primary.query<{ at: string }>(
+          `select confirmed_flush_lsn as at from pg_replication_slots where slot_name = 'synchronized'`,
+        );
+        const isSynced = async (condition: string): Promise<boolean> => {
+          await standby.query('select pg_reload_conf()');
+          return found(`synced and ${condition}`);
+        };
+        await eventually(() => isSynced(`confirmed_flush_lsn = '${at}'`), { what: 'the synchronization', timeoutMs });
+        await standby.query('select pg_wal_replay_pause()');
+        await primary.query(`select pg_logical_emit_message(true, 'filler', 'x')`);
+        await consume();
+        const isBeyond = () => isSynced('confirmed_flush_lsn > pg_last_wal_replay_lsn()');
+        return eventually(isBeyond, { what: 'its move', timeoutMs: 3_000 }).catch(() => false);
+      },
+      { what: 'a copy beyond replay', timeoutMs },
+    );
+    const probing = adapter.probeSlot({ name: 'synchronized', database: 'postgres', target: 0n }, never);
+    const waits = `temporary and not synced and confirmed_flush_lsn > pg_last_wal_replay_lsn()`;
+    await Promise.race([probing, eventually(() => found(waits), { what: 'the temporary copy' })]).finally(() =>
+      standby.query('select pg_wal_replay_resume()'),
+    );
+    await expect(probing).resolves.toHaveProperty('readMs');
+    await expect.poll(() => found('temporary'), { timeout: timeoutMs }).toBe(false);
   });
 
   test('a damaged WAL block that the consumers have passed makes both copies not ready, until it is repaired', async () => {

@@ -131,7 +131,7 @@ export function simServer(
       call(signal, () => {
         requireLogical(server, name);
         requireRoom(server);
-        return null;
+        return { readMs: 0 };
       }),
     syncSlots: (signal) =>
       call(signal, () => {

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Action, ActionFailure, ActionKind, ActionOf, Outcome, ResultOf } from '../../domain/action.ts';
-import { CopyNotBegunError, ServerError } from '../../postgres/port.ts';
+import { CopyNotBegunError, LoginError, ServerError } from '../../postgres/port.ts';
 import type { Observation } from '../../turn/observation.ts';
 import { type Executors, RefusedError } from './executors.ts';
 
@@ -48,6 +48,7 @@ function failureOf(error: unknown): ActionFailure {
     trouble: error instanceof ServerError ? error.trouble : null,
     sessionDead: error instanceof RefusedError && error.sessionDead,
     refused: error instanceof RefusedError,
+    ...(error instanceof LoginError ? { isAtLogin: true } : {}),
     ...(error instanceof CopyNotBegunError ? { isBeforeRestart: true } : {}),
   };
 }

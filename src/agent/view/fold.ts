@@ -42,6 +42,7 @@ import { rememberForeignGate } from '../../slots/view/foreign-gate.ts';
 import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots, withMissingSlots } from '../../slots/view/ledger.ts';
 import { withLaterMoves } from '../../slots/view/moved-slots.ts';
 import { nativeAfterOutcome, rememberNative } from '../../slots/view/native-memory.ts';
+import { showsUndecodable } from '../../slots/view/reads.ts';
 import { rememberGate } from '../../slots/view/standby-gate.ts';
 import { verdictsOf } from '../../slots/view/verdict.ts';
 import { healthAfterLook, healthAfterProbe, healthAfterVitals, noHealth } from '../../turn/health.ts';
@@ -457,7 +458,7 @@ function withOutcome(view: View, outcome: Outcome): View {
 
 function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>): Failure {
   const before = view.failures.get(keyOf(outcome.action));
-  return {
+  const failure: Failure = {
     attempt: attemptOf(outcome.action),
     count: (before?.count ?? 0) + 1,
     sinceMs: before?.sinceMs ?? view.nowMs,
@@ -467,6 +468,10 @@ function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>)
     trouble: outcome.failure.trouble,
     ...(outcome.failure.isBeforeRestart === true ? { isBeforeRestart: true } : {}),
   };
+  const decodingError = showsUndecodable(view.local, failure, outcome.failure)
+    ? failure.message
+    : before?.decodingError;
+  return decodingError === undefined ? failure : { ...failure, decodingError };
 }
 
 /** What must be observed before the action's lane is free again; null = nothing, or it was observed already. */

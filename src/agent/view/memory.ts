@@ -1,6 +1,6 @@
 import { onceForEach } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
-import type { Action, Outcome } from '../../domain/action.ts';
+import { isDone, type Action, type Outcome } from '../../domain/action.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -251,8 +251,8 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       return { ...memory, copies, slots, feedbackRenewedAtMs: hasCopied ? null : memory.feedbackRenewedAtMs };
     }
     case 'probe_slot': {
-      const { endedAtMs, startedAtMs } = outcome;
-      const lastAdvance = { endedAtMs, tookMs: endedAtMs - startedAtMs, target: action.target, reached: action.target };
+      const tookMs = isDone('probe_slot', outcome.done) ? outcome.done.result.readMs : 0;
+      const lastAdvance = { endedAtMs: outcome.endedAtMs, tookMs, target: action.target, reached: action.target };
       const slot = { ...(memory.slots.get(action.slot) ?? unknownSlot), lastAdvance };
       return { ...memory, slots: new Map(memory.slots).set(action.slot, slot) };
     }

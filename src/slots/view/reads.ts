@@ -5,12 +5,13 @@
 // PostgreSQL has read it before making it persistent, and a probe reads a temporary copy of it from then on.
 
 import { onceForEach } from '../../base/once.ts';
+import type { ActionFailure } from '../../domain/action.ts';
 import type { Reason } from '../../domain/reason.ts';
-import { isAboutSession } from '../../domain/session-error.ts';
+import { isAboutFiles } from '../../domain/session-error.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { keepsFailing } from '../../turn/repeated-failures.ts';
 import { type FollowedSlot, followedSlots, slotFailure } from '../../turn/select.ts';
-import type { View } from '../../turn/view.ts';
+import type { Failure, View } from '../../turn/view.ts';
 
 const usualPauseMs = 30_000;
 /** With these, reading idle copies costs the same small share of the time, however many, long and scattered they are. */
@@ -26,12 +27,25 @@ const overdueMs = 5 * 60_000;
 export function unreadBecause(view: View, copy: LogicalSlot): Reason | null {
   const kind = copy.synced ? 'probe_slot' : 'advance_logical_slot';
   const failure = slotFailure(view, kind, copy.name);
-  if (keepsFailing(failure)) {
-    const { message, sqlstate, trouble } = failure;
-    const isUnknown = trouble === 'timeout' || isAboutSession(sqlstate);
-    return { code: isUnknown ? 'not_read' : 'decoding_fails', message };
-  }
+  if (failure?.decodingError !== undefined) return { code: 'decoding_fails', message: failure.decodingError };
+  // A synchronized copy follows its slot without the agent, and can be beyond replay for as long as a query holds that back.
+  const mayWait = copy.synced && failure?.trouble === 'timeout';
+  if (keepsFailing(failure, mayWait ? overdueMs : undefined)) return { code: 'not_read', message: failure.message };
   return copy.synced || pausesSinceRead(view, copy, overdueMs) < 2 ? null : { code: 'not_read', message: null };
+}
+
+/**
+ * Whether the last of these failures is one that the copy's consumer would get too. Any other error can come from how or when the
+ * agent has asked: from its login, its rights, a limit, or a position that has moved.
+ */
+export function showsUndecodable(local: View['local'], failure: Failure, { isAtLogin }: ActionFailure): boolean {
+  const { attempt, sqlstate, trouble } = failure;
+  if (attempt.kind !== 'probe_slot' && attempt.kind !== 'advance_logical_slot') return false;
+  if (isAtLogin === true || !keepsFailing(failure)) return false;
+  // The session has ended without an error, so decoding may have crashed it.
+  if (sqlstate === null) return trouble === 'other';
+  // A superuser is denied only files.
+  return isAboutFiles(sqlstate) || (sqlstate === '42501' && local.look?.privileges.superuser === true);
 }
 
 /** Whether the copy must be read now, so that its evidence stays recent. */

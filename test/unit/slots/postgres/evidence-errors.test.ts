@@ -156,16 +156,40 @@ test('a probe whose login is refused is reported as not made', async () => {
   ]);
 });
 
+/** `answer` gives the result of each statement, by its verb. */
+function proberWith(answer: (verb: string) => unknown, clock = systemClock) {
+  let closed = 0;
+  const run = ({ verb }: Statement<unknown>) => Promise.resolve(verb).then(answer);
+  const connection = { run, close: () => Promise.resolve(void (closed += 1)) } as unknown as Connection;
+  const decode: Pool['decode'] = (_database, work) => work(connection);
+  const prober = createProber({ decode } as Pool, clock, 100);
+  return { probe: () => prober.probeSlot(slot, never), closed: () => closed };
+}
+
 test('a canceled probe is evidence only if it has read until its timeout', async () => {
-  const canceledAfter = (ms: number): Promise<null> => {
+  const canceledAfter = (ms: number): Promise<unknown> => {
     let nowMs = 0;
-    const run = () => {
+    const answer = (verb: string): false => {
+      if (!verb.startsWith('read')) return false;
       nowMs = ms;
-      return Promise.reject(errorWith('57014'));
+      throw errorWith('57014');
     };
-    const decode: Pool['decode'] = (_database, work) => work({ run } as unknown as Connection);
-    return createProber({ decode } as Pool, { ...systemClock, monotonicMs: () => nowMs }, 100).probeSlot(slot, never);
+    return proberWith(answer, { ...systemClock, monotonicMs: () => nowMs }).probe();
   };
-  await expect(canceledAfter(100)).resolves.toBeNull();
+  await expect(canceledAfter(100)).resolves.toEqual({ readMs: 100 });
   await expect(canceledAfter(99)).rejects.toThrow('refused');
+});
+
+test('a probe that replay does not reach times out, and leaves no temporary copy', async () => {
+  const { probe, closed } = proberWith(() => true);
+  await expect(probe()).rejects.toMatchObject({ trouble: 'timeout' });
+  expect(closed()).toBe(1);
+});
+
+test('a missing right does not clear a failed read', async () => {
+  let failing = { verb: 'read', state: 'XX000' };
+  const { probe } = proberWith((verb) => verb.startsWith(failing.verb) && Promise.reject(errorWith(failing.state)));
+  await expect(probe()).rejects.toThrow('refused');
+  failing = { verb: 'make', state: '42501' };
+  await expect(probe()).rejects.toThrow('refused');
 });

@@ -60,6 +60,26 @@ describe('the evidence that a copy decodes', () => {
     expect(saidVerdict(view.verdicts[0]!.verdict).reason).toContain(full.message);
   });
 
+  test.each([
+    ['no free slot', { sqlstate: '53400' }],
+    ['a position that has moved', { sqlstate: '55000' }],
+    ['an unknown error', { sqlstate: 'ZZ999' }],
+    ['a library that only the login needs', { sqlstate: '58P01', isAtLogin: true }],
+    ['a server that is not reached', { sqlstate: null, trouble: 'other', isAtLogin: true }],
+  ] as const)('%s is no evidence against the copy, and clears none', (_, error) => {
+    const attempts = Array(3).fill(failed(advance, { ...damaged, message: 'other', ...error }));
+    const view = after(aView('beta'), attempts, 3_000);
+    expect([codeOf(view), missingSlots(view).size]).toEqual(['not_read', 0]);
+    expect(codeOf(after(failing(aView('beta'), 3), attempts, 3_000))).toBe('decoding_fails');
+  });
+
+  test('a synchronized copy that replay does not reach stays ready for minutes, and is then only unread', () => {
+    const waited = Array(3).fill(failed(probe, { message: 'replay', sqlstate: null, trouble: 'timeout' }));
+    const view = onStandby({ slots: [aSyncedSlot()] });
+    expect(codeOf(after(view, waited, 60_000))).toBe('ready');
+    expect(codeOf(after(view, waited, 160_000))).toBe('not_read');
+  });
+
   test('the failed reads of a copy are forgotten at the promotion', () => {
     const view = failing(failing(aView('beta'), 3), 3, probe);
     expect(after(view, [{ kind: 'look', startedAtMs: Infinity, look: aPrimaryLook() }]).failures.size).toBe(0);
@@ -97,7 +117,7 @@ describe('the evidence that a copy decodes', () => {
   test('a synchronized copy is probed instead, while a slot stays free', () => {
     const view = later(onStandby({ slots: [aSyncedSlot()] }), 30_000);
     expect([codeOf(view), actionsOf(view, advance.kind), actionsOf(view, probe.kind)]).toEqual(['ready', [], [probe]]);
-    expect(actionsOf(after(view, [done(probe, null, 1, view.nowMs)]), probe.kind)).toEqual([]);
+    expect(actionsOf(after(view, [done(probe, { readMs: 1 }, 1, view.nowMs)]), probe.kind)).toEqual([]);
     expect(codeOf(failing(view, 3, probe))).toBe('decoding_fails');
     const full = later(onStandby({ slots: [aSyncedSlot()], settings: { maxReplicationSlots: 2 } }), 30_000);
     expect(actionsOf(full, probe.kind)).toEqual([]);
