@@ -222,8 +222,8 @@ export interface ServerLook {
   /** Primary: by slot, also for declared slots that do not exist yet. A slot without an entry was not checked, or has no finding. */
   readonly publications?: ReadonlyMap<string, PublicationCheck>;
   readonly replication: readonly ReplicationClient[];
-  /** Primary: a statement that began some seconds ago waits for synchronous standbys. */
-  readonly commitsWait?: true;
+  /** Primary: an identity for each commit that waits for synchronous standbys in a statement that began some seconds ago. */
+  readonly waitingCommits?: readonly string[];
   /**
    * Whether the checkpointer reacts to a changed configuration now; it does not while it syncs files to disk. Commits wait for
    * new synchronous standbys only after it has reacted, but `pg_stat_replication` shows them as synchronous before.

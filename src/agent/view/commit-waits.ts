@@ -27,10 +27,16 @@ export function confirmationsOf(look: ServerLook): Confirmations {
   return { required: requiredCount(setting), confirming: confirming.length, standbys: standbys.length };
 }
 
-/** `Memory.commitsWaitSinceMs` after this look. */
-export function commitWaitAfter({ memory, nowMs }: View, look: ServerLook): number | null {
+/**
+ * `Memory.commitsWaitSinceMs` after this look. PostgreSQL does not show how long a commit has waited, and one statement can make
+ * thousands. So a wait continues only if the previous look has shown the same commit.
+ */
+export function commitWaitAfter({ local, memory, nowMs }: View, look: ServerLook): number | null {
   const { required, confirming } = confirmationsOf(look);
-  return confirming < required || look.commitsWait === true ? (memory.commitsWaitSinceMs ?? nowMs) : null;
+  const waiting = look.waitingCommits ?? [];
+  const before = new Set(local.look?.waitingCommits);
+  if (confirming < required || waiting.some((commit) => before.has(commit))) return memory.commitsWaitSinceMs ?? nowMs;
+  return waiting.length > 0 ? nowMs : null;
 }
 
 /** Whether every look for some seconds has shown that commits wait, or would. */

@@ -87,7 +87,7 @@ const lookRow = z.object({
   connectionShare: z.number().nullish(),
   /** Those with a `CONNECTION LIMIT`. */
   limitedDatabases: z.array(z.string()).nullish(),
-  commitsWait: z.boolean().nullish(),
+  waitingCommits: z.array(z.string()).nullish(),
   checkpointerListens: z.boolean(),
   replaysOwnWal: z.boolean().optional(),
   oldestTransaction: z
@@ -313,8 +313,9 @@ SELECT (pg_catalog.json_build_object(
     LEFT JOIN pg_catalog.pg_replication_slots s ON s.active_pid = c.pid), '[]'),
   'connectionShare', ${connectionShare},
   'limitedDatabases', (SELECT pg_catalog.json_agg(d.datname) FROM pg_catalog.pg_database d WHERE d.datconnlimit >= 0),
-  'commitsWait', CASE WHEN NOT in_recovery AND pg_catalog.current_setting('synchronous_standby_names') <> '' THEN EXISTS (
-    SELECT FROM pg_catalog.pg_stat_get_activity(NULL) a
+  'waitingCommits', CASE WHEN NOT in_recovery AND pg_catalog.current_setting('synchronous_standby_names') <> '' THEN (
+    SELECT pg_catalog.json_agg(pg_catalog.concat_ws(' ', a.pid, a.backend_xid, a.query_start) ORDER BY a.pid)
+    FROM pg_catalog.pg_stat_get_activity(NULL) a
     WHERE a.wait_event = 'SyncRep' AND a.query_start < pg_catalog.clock_timestamp() - interval '2 seconds') END,
   'checkpointerListens', coalesce((
     SELECT ${checkpointerListens(major)} FROM pg_catalog.pg_stat_activity a WHERE a.backend_type = 'checkpointer'), true),

@@ -57,7 +57,7 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     ...(seen.leftOutFrom === undefined ? {} : { leftOutFrom: seen.leftOutFrom }),
     missingPlugins: [],
     replication: row.replication.map(clientOf),
-    ...(row.commitsWait === true ? { commitsWait: true } : {}),
+    ...(row.waitingCommits == null ? {} : { waitingCommits: row.waitingCommits }),
     checkpointerListens: row.checkpointerListens,
     ...(row.replaysOwnWal === true ? { replaysOwnWal: true } : {}),
     oldestTransaction: openTransaction(row.oldestTransaction),

@@ -95,7 +95,7 @@ describe('a synchronous_standby_names that an operator has set', () => {
     ['its standby is gone', lookWith('beta'), '0 of 1 standbys confirm: every commit waits'],
     [
       'its standby hangs',
-      { ...lookWith('beta', stream('beta', 'sync')), commitsWait: true as const },
+      { ...lookWith('beta', stream('beta', 'sync')), waitingCommits: ['41 700'] },
       'its standbys are connected but do not confirm: commits wait',
     ],
   ])("commits that wait are reported after some seconds, also with slotkeeper's own list: %s", (_, look, words) => {
@@ -108,6 +108,18 @@ describe('a synchronous_standby_names that an operator has set', () => {
     const own = after(managed('alpha', { config: synchronous, keys, look }), [seen]);
     expect(wordsOf(own)).toBeUndefined();
     for (const view of [own, after(withLook('alpha', look), [seen])]) expect(wordsOf(later(view, 8_000))).toBe(words);
+  });
+
+  test.each([
+    ['a procedure that commits each row is not reported', ['700', '900', '1100', '1300'], false],
+    ['one commit that waits in every look is reported', ['700', '700', '700', '700'], true],
+  ])('%s', (_, xids, isReported) => {
+    const look = lookWith('beta', stream('beta', 'sync'));
+    const seen = xids.map(
+      (xid) => ({ kind: 'look', startedAtMs: nowMs, look: aPrimaryLook({ ...look, waitingCommits: [xid] }) }) as const,
+    );
+    const { problems } = plan(after(withLook('alpha', look), seen, 3_000));
+    expect(problems.some(({ code }) => code === 'no_synchronous_standby')).toBe(isReported);
   });
 
   test.each([
