@@ -125,6 +125,10 @@ export interface SlotMemory {
   readonly protectedFrom: Xid | null;
   /** The primary's WAL position when that protection began; null with `protectedFrom`. */
   readonly protectedSinceLsn: Lsn | null;
+  /** The copy's catalog_xmin when the links last protected it; absent with a null `protectedFrom`. */
+  readonly protectedXmin?: Xid | undefined;
+  /** When a link was reported to protect less than that, if no look has begun since. The copy may have moved with the link. */
+  readonly doubtedAtMs?: number | undefined;
   readonly aheadSinceMs: number | null;
   /** The slot's position, if its consumer is proved to have every change below it; otherwise null. */
   readonly consumedTo: Lsn | null;

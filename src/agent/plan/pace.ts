@@ -10,6 +10,7 @@ import { untilRemoteReadMs } from '../../manage/plan/remote-slots.ts';
 import { isJustInterrupted } from '../../manage/view/interruption.ts';
 import { awaitsAbsentStandby, awaitsReply } from '../../manage/view/replies.ts';
 import { snapshotEveryMs } from '../../slots/plan/snapshots.ts';
+import { isProtectionInDoubt } from '../../slots/view/slot-memory.ts';
 import type { Hold } from '../../turn/intent.ts';
 import type { LeadMemory } from '../../turn/lead-state.ts';
 import { holdsLeader, membersWaiting, reportsPromptly } from '../../turn/select.ts';
@@ -152,7 +153,7 @@ function competesWithPatroni({ self, local, consul: { keys } }: View): boolean {
 /** A standby acts on what it reads from Consul. It looks often only until its own actions are done. */
 function standbyMs(view: View): number {
   const { keys } = view.consul;
-  if (needsFinalLook(view)) return 0;
+  if (needsFinalLook(view) || isProtectionInDoubt(view)) return 0;
   if (competesWithPatroni(view)) return leaderlessMs;
   if (isJustInterrupted(view)) return awaitsEndOfStream(view.memory.lead) ? endOfStreamMs : settlingMs;
   if (keys !== null && leaderName(keys) === null) return leaderlessMs;
@@ -197,7 +198,7 @@ const waitingRestMs = 1_000;
  */
 export function standsForMs(view: View, actions: readonly Action[], holds: readonly Hold[]): number {
   if (actions.length > 0 || !isSettled(view) || (holdsLeader(view) && !isLeaderSettled(view))) return 0;
-  if (competesWithPatroni(view)) return 0;
+  if (competesWithPatroni(view) || isProtectionInDoubt(view)) return 0;
   const isWaiting = holds.some(({ why }) => why.code !== 'leader_key_held') || view.verdicts.some(isUnready);
   return Math.min(isWaiting ? waitingRestMs : longestRestMs, untilRemoteReadMs(view));
 }

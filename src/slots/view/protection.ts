@@ -15,8 +15,9 @@ import { templatesSince } from './method.ts';
 export function unprotectedBecause(view: View, look: ServerLook, slot: LogicalSlot): Reason | null {
   if (slot.catalogXmin === null) return { code: 'no_catalog_xmin' };
   const protection = protectionOf(view, slot.catalogXmin);
-  if (protection.kind === 'unprotected') return protection.why;
-  const from = view.memory.slots.get(slot.name)?.protectedFrom ?? null;
+  const known = view.memory.slots.get(slot.name);
+  if (protection.kind === 'unprotected' && known?.doubtedAtMs === undefined) return protection.why;
+  const from = known?.protectedFrom ?? null;
   if (from === null) return { code: 'protection_not_confirmed' };
   if (!xidPrecedes(slot.catalogXmin, from) || survived(view.memory, look, slot.name)) return null;
   return { code: 'catalog_rows_older', catalogXmin: slot.catalogXmin, from };

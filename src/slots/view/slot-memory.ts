@@ -5,7 +5,7 @@ import type { Slot } from '../../domain/slot.ts';
 import { type Xid, xidPrecedes } from '../../domain/xid.ts';
 import { findSlot, type FollowedSlot } from '../../turn/select.ts';
 import type { SlotMemory, View } from '../../turn/view.ts';
-import { protectionOf } from './chain.ts';
+import { type Protection, protectionOf } from './chain.ts';
 import { consumedTo } from './consumed.ts';
 
 export const unknownSlot: SlotMemory = {
@@ -60,12 +60,11 @@ function memoryOf(
   if (local.type !== 'logical' || local.catalogXmin === null)
     return { ...before, protectedFrom: null, protectedSinceLsn: null, aheadSinceMs: null };
   const ahead = local.confirmedFlushLsn !== null && local.confirmedFlushLsn > followed.position;
-  const protectedFrom = protectedFromOf(
-    view,
-    isOtherPrimary ? null : before.protectedFrom,
-    followed,
-    local.catalogXmin,
-  );
+  const marked = isOtherPrimary ? null : before.protectedFrom;
+  const protection = protectionOf(view, local.catalogXmin);
+  const doubtedAtMs = marked === null ? undefined : doubtOf(view, protection, before, local.catalogXmin);
+  const protectedFrom =
+    doubtedAtMs === undefined ? protectedFromOf(protection, marked, followed, local.catalogXmin) : marked;
   const isKept = !isOtherPrimary && before.protectedFrom !== null;
   const sinceLsn = isKept ? before.protectedSinceLsn : (currentStatus(view.consul.keys)?.optime ?? null);
   const reader = readerOf(view, look, followed.name, ahead);
@@ -78,6 +77,8 @@ function memoryOf(
     reader,
     protectedFrom,
     protectedSinceLsn: protectedFrom === null ? null : sinceLsn,
+    protectedXmin: protectedFrom === null ? undefined : local.catalogXmin,
+    doubtedAtMs,
   };
 }
 
@@ -89,9 +90,35 @@ function readerOf(view: View, look: ServerLook, slot: string, isAhead: boolean):
   return before !== null && isAhead ? { ...before, isThere } : null;
 }
 
+/**
+ * A link follows the copies below it. PostgreSQL moves a synchronized copy without the agent, so the link's report can show that
+ * before a look does. Such a report ends the protection only if a later look finds the copy still behind.
+ */
+function doubtOf(
+  { local, nowMs }: View,
+  protection: Protection,
+  before: SlotMemory,
+  catalogXmin: Xid,
+): number | undefined {
+  const isOvertaken = protection.kind === 'unprotected' && protection.why.code === 'link_protects_less';
+  if (!isOvertaken || before.protectedXmin !== catalogXmin) return undefined;
+  const sinceMs = before.doubtedAtMs ?? nowMs;
+  return (local.lookedAtMs ?? Infinity) < sinceMs ? sinceMs : undefined;
+}
+
+/** Whether only a new look can tell if a copy is still protected. */
+export function isProtectionInDoubt({ local, memory }: View): boolean {
+  const lookedAtMs = local.lookedAtMs ?? Infinity;
+  return [...memory.slots.values()].some(({ doubtedAtMs }) => doubtedAtMs !== undefined && lookedAtMs < doubtedAtMs);
+}
+
 /** The mark that the slot's own catalog_xmin must reach; null = some link does not protect the rows that the slot needs now. */
-function protectedFromOf(view: View, before: Xid | null, followed: FollowedSlot, catalogXmin: Xid): Xid | null {
-  const protection = protectionOf(view, catalogXmin);
+function protectedFromOf(
+  protection: Protection,
+  before: Xid | null,
+  followed: FollowedSlot,
+  catalogXmin: Xid,
+): Xid | null {
   if (protection.kind === 'unprotected') return null;
   const mark = before ?? (protection.confirmed ? followed.report.catalogXmin : null);
   // Once the slot has passed the mark, its own catalog_xmin is protected and replaces the mark.

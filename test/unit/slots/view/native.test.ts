@@ -54,6 +54,21 @@ describe('a slot that PostgreSQL synchronises', () => {
     );
   });
 
+  test('is compared with a link that has moved only after a new look', () => {
+    const keys = nativeKeys();
+    const status = keys.status!.value!;
+    const physical = new Map([['beta', { restartLsn: 0x4000n, xmin: 720, catalogXmin: 720, active: true }]]);
+    const moved = { ...keys.status!, value: { ...status, extras: { ...status.extras!, physical } } };
+    const view = after(onStandby(), [{ kind: 'keys', keys: { ...keys, status: moved } }]);
+    expect([reasonOf(view), plan(view).lookAgain.atLatestMs]).toEqual(['ready', 0]);
+    const begunBefore = after(view, [{ kind: 'look', startedAtMs: view.nowMs - 1, look: nativeLook() }]);
+    expect(reasonOf(begunBefore)).toBe('ready');
+    expect(reasonOf(withLook(view, { slots: [aSyncedSlot({ catalogXmin: 720 })] }))).toBe('ready');
+    const behind = withLook(view, {});
+    expect(reasonOf(behind)).toContain('keeps them only from xid 720');
+    expect(plan(behind).lookAgain.afterMs).toBeGreaterThan(0);
+  });
+
   const cases: readonly (readonly [string, NativeSituation, string])[] = [
     [
       'that is not here names the settings that it waits for',
