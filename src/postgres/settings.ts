@@ -73,11 +73,11 @@ export interface Address {
   readonly certifiedName?: string | undefined;
 }
 
-/** How the server is started and stopped: by `pg_ctl`, or by commands of the operator (a systemd unit). */
+/** How the server is started and stopped: by the agent itself, as `pg_ctl restart` would, or by commands of the operator (a systemd unit). */
 export type ControlSettings =
   | {
       readonly kind: 'pg_ctl';
-      /** Null = `pg_ctl` is found on the PATH. */
+      /** Null = the folder of the `pg_ctl` on the server's PATH. */
       readonly binDir: string | null;
       /** The file for the started server's standard output; null = one in the data directory. */
       readonly logFile: string | null;

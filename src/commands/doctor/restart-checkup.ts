@@ -49,12 +49,12 @@ function inAgentUnit(member: string): Finding {
     member,
     subject: 'unit',
     state: 'warning',
-    found: `the agent has restarted the server with pg_ctl, so it runs in ${agentUnit}, and its own unit does not stop it`,
+    found: `the agent has restarted the server itself, so it runs in ${agentUnit}, and its own unit does not stop it`,
     fix: 'stop it with pg_ctl when it may be restarted, and start its unit; set postgresql.commands to keep it there',
   };
 }
 
-/** After a restart with pg_ctl the server runs outside its unit, which then cannot stop it. */
+/** After a restart by the agent itself the server runs outside its unit, which then cannot stop it. */
 async function unitFindings(member: string, dataDir: string): Promise<readonly Finding[]> {
   const unit = await unitOf(dataDir);
   if (unit === null) return [];
@@ -65,7 +65,7 @@ async function unitFindings(member: string, dataDir: string): Promise<readonly F
       subject: 'unit',
       // Later versions are restarted only with the operator's permission.
       state: (await hasTemplates(dataDir)) ? 'ok' : 'warning',
-      found: `a file copy of slots would restart the server with pg_ctl, after which ${unit} could not stop it`,
+      found: `a file copy of slots would restart the server without systemd, after which ${unit} could not stop it`,
       fix: `install polkitd, ${unitIn(`/${unit}`) === null ? `add a rule for ${unit} like /usr/share/polkit-1/rules.d/slotkeeper.rules, ` : ''}set postgresql.commands.start to "${start}" and postgresql.commands.stop to "${stop}" in the agent's file, and restart the agent`,
     },
   ];

@@ -1,19 +1,20 @@
-import { readFile } from 'node:fs/promises';
-import { isAbsolute, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { storedFiles } from '../../domain/stored-files.ts';
 import type { ProcessIdentity } from '../../process/process-table.ts';
 import { signal, untilGone } from '../../process/signals.ts';
 import { type Command, runCommand } from './command.ts';
 import { type DataDirectory, runningPostmaster } from '../files/data-directory.ts';
-import { isMissing } from '../files/durable-file.ts';
-import { untilUnitHasEnded } from './server-unit.ts';
-import { serverUserOf } from '../files/server-user.ts';
+import { readLockFile } from '../files/lock-file.ts';
+import { pause } from './pause.ts';
+import { type Postmaster, startPostmaster } from './postmaster.ts';
+import { repeatedStart } from './repeated-start.ts';
+import { commandObstacle, repetitionObstacle } from './start-trial.ts';
 import type { CommandLine, ControlSettings, ServerTimeouts } from '../settings.ts';
 import type { StartEnvironment } from './start-environment.ts';
 
-/** Stops and starts the server. Both throw with the output of what they ran; the server outlives the agent. */
+/** Stops and starts the server. `stop` and `start` throw with the output of what they ran; the server outlives the agent. */
 export interface ServerControl {
+  /** Why `start` would fail after a stop of the running server; null = no obstacle was found. */
+  obstacle(like: StartEnvironment | null, signal: AbortSignal): Promise<string | null>;
   /** Fast: clients are cut off, nothing is lost. Resolves when the server is down. Throws if none is visible. */
   stop(): Promise<void>;
   /**
@@ -32,6 +33,7 @@ export function serverControl(
   if (settings.kind === 'commands') {
     const command = ([file, ...args]: CommandLine): Command => ({ file, args, user: null });
     return {
+      obstacle: (_like, stop) => commandObstacle(settings.start, clock, stop),
       stop: async () => {
         await postmasterToStop(directory);
         await runCommand(command(settings.stop), { clock, timeoutMs: timeouts.stopMs });
@@ -39,18 +41,11 @@ export function serverControl(
       start: () => runCommand(command(settings.start), { clock, timeoutMs: timeouts.startMs }),
     };
   }
-  const pgCtl = async (args: readonly string[], timeoutMs: number, like: StartEnvironment | null): Promise<void> => {
-    const seconds = String(Math.ceil(timeoutMs / 1000));
-    const command: Command = {
-      file: settings.binDir === null ? 'pg_ctl' : join(settings.binDir, 'pg_ctl'),
-      args: [...args, '-D', directory.root, '-w', '-t', seconds],
-      user: await serverUserOf(directory.root, null),
-      like,
-    };
-    // pg_ctl gets the shorter limit, because its own message about a timeout says more.
-    await runCommand(command, { clock, timeoutMs: timeoutMs + 5_000 });
-  };
   return {
+    obstacle: async (like, stop) => {
+      const start = await repeatedStart(settings, directory, like);
+      return repetitionObstacle(start, directory, await postmasterToStop(directory), clock, stop);
+    },
     // Not by pg_ctl, which signals whatever `postmaster.pid` names.
     stop: async () => {
       const postmaster = await postmasterToStop(directory);
@@ -59,10 +54,9 @@ export function serverControl(
         throw new Error(`the server (process ${postmaster.pid}) did not stop within ${timeouts.stopMs} ms`);
     },
     start: async (like) => {
-      if (like !== null && like.unit !== null) await untilUnitHasEnded(like.unit, clock);
-      const log = settings.logFile ?? like?.logFile ?? join(directory.root, storedFiles.log.name);
-      const options = await lastOptions(directory);
-      await pgCtl(['start', '-s', '-l', log, ...(options === '' ? [] : ['-o', options])], timeouts.startMs, like);
+      const start = await repeatedStart(settings, directory, like);
+      const postmaster = await startPostmaster(start, clock, new AbortController().signal);
+      await untilUp(postmaster, directory, clock, timeouts.startMs);
     },
   };
 }
@@ -73,23 +67,16 @@ async function postmasterToStop(directory: DataDirectory): Promise<ProcessIdenti
   return postmaster;
 }
 
-/**
- * The options of the server's last start (for example, a configuration file outside the data directory), quoted for a
- * shell. The server writes them to `postmaster.opts`, where `pg_ctl restart` reads them, too.
- *
- * pg_ctl adds `-D` itself. The last one takes effect, and is kept if it names another folder, which may be that of the
- * configuration. A relative one depends on a working directory that is no longer known.
- */
-async function lastOptions(directory: DataDirectory): Promise<string> {
-  const line = await readFile(join(directory.root, 'postmaster.opts'), 'utf8').catch((error: unknown) => {
-    if (isMissing(error)) return '';
-    throw error;
-  });
-  const start = line.indexOf(' "');
-  if (start === -1) return '';
-  const dataOption = / "-D" "([^"]*)"/g;
-  const options = line.slice(start);
-  const folder = [...options.matchAll(dataOption)].at(-1)?.[1] ?? '';
-  const other = isAbsolute(folder) && folder !== directory.root ? `"-D" "${folder}"` : '';
-  return (other + options.replaceAll(dataOption, '')).trim();
+const pollMs = 25;
+
+/** Throws if the server exits. After `withinMs` it stops waiting, because the server may have much to replay. */
+async function untilUp(postmaster: Postmaster, { root }: DataDirectory, clock: Clock, withinMs: number): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + withinMs;
+  while (clock.monotonicMs() < deadlineMs) {
+    const ended = postmaster.ended();
+    if (ended !== null) throw new Error(`postgres ${ended}: ${await postmaster.said()}`);
+    const lock = await readLockFile(root);
+    if (lock?.pid === postmaster.pid && ['ready', 'standby'].includes(lock.status)) return;
+    await pause(clock, pollMs);
+  }
 }

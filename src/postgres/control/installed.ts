@@ -1,5 +1,5 @@
-import { accessSync, constants } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { accessSync, constants, realpathSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
 
 /** Where Node.js or a shell looks for a program if PATH is not set. */
 const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -21,4 +21,10 @@ export function missingProgram(program: string, binDir: string | null, path = de
   return binDir === null
     ? `the program ${program} is not on the PATH, and postgresql.bin_dir is not set`
     : `the program ${program} is not in ${binDir} (postgresql.bin_dir)`;
+}
+
+/** The folder of the installation whose `pg_ctl` is on `path`, which may have only a link to it; null = there is none. */
+export function binDirOnPath(path = defaultPath): string | null {
+  const folder = path.split(delimiter).find((one) => isInstalled('pg_ctl', [one]));
+  return folder === undefined ? null : dirname(realpathSync(join(folder, 'pg_ctl')));
 }

@@ -35,8 +35,8 @@ export async function whyUnrestartable(
     return 'the postmaster is the main process of its container, which would end with it';
   if (control.kind === 'commands') return null;
   const unit = postmaster === null ? null : await restartingUnitOf(postmaster.pid);
-  if (unit !== null) return `${unit} has Restart=, so systemd would start a second server after a stop with pg_ctl`;
-  // pg_ctl runs with the environment of the server that it replaces.
+  if (unit !== null) return `${unit} has Restart=, so systemd would start a second server after a stop by the agent`;
+  // Without `bin_dir`, pg_ctl on the server's own PATH shows where its programs are.
   const variables = postmaster === null ? null : await variablesOf(postmaster.pid);
   const { binDir } = control;
   return (
@@ -45,7 +45,7 @@ export async function whyUnrestartable(
   );
 }
 
-/** `pg_ctl` stops a server of any version, but starts only its own. The file is read, so that root does not have to run it. */
+/** The version is read from the small `pg_ctl`, so that root does not have to run a program. */
 async function otherVersion(binDir: string, dataDir: string): Promise<string | null> {
   const program = await readFile(join(binDir, 'pg_ctl'), 'latin1').catch(() => '');
   const found = /pg_ctl \(PostgreSQL\) (\d+)/.exec(program)?.[1];

@@ -1,4 +1,4 @@
-import { appendFile, chown, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { appendFile, chown, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { ServerPlan } from '../../../src/domain/managed.ts';
@@ -229,12 +229,14 @@ describe('invalid settings on servers that speak German', { timeout: 120_000 }, 
     test('keeps its settings if Patroni rewrites postgresql.conf during a restart for a slot', async () => {
       const binDir = await sandbox.makeFolder('rewriting', 'server');
       const conf = join(two.dataDir, 'postgresql.conf');
-      const pgCtl = `#!/bin/sh
+      const wrapper = `#!/bin/sh
+case "$*" in *' -C '*) exec ${postgres.binDir}/postgres "$@";; esac
 cp ${conf} ${binDir}/kept && : > ${conf}
-${postgres.binDir}/pg_ctl "$@"
-cat ${binDir}/kept > ${conf}
+{ until grep -q '^ready' ${two.dataDir}/postmaster.pid; do sleep 0.01; done; cat ${binDir}/kept > ${conf}; kill -HUP $$; } 2> /dev/null &
+exec ${postgres.binDir}/postgres "$@"
 `;
-      await writeFile(join(binDir, 'pg_ctl'), pgCtl, { mode: 0o755 });
+      await writeFile(join(binDir, 'postgres'), wrapper, { mode: 0o755 });
+      await symlink(join(postgres.binDir, 'pg_ctl'), join(binDir, 'pg_ctl'));
       const settings = `select name, setting, pending_restart from pg_settings where context in ('postmaster', 'sighup')`;
       const before = await two.query(settings);
       expect(await copySlot({ isBesidePatroni: true, control: { kind: 'pg_ctl', binDir, logFile: null } })).toBe(1);

@@ -13,6 +13,7 @@ import { variablesOf } from '../../../postgres/control/start-environment.ts';
 import { clusterStateIn } from '../../../postgres/files/control-data.ts';
 import { type DataDirectory, dataDirectory } from '../../../postgres/files/data-directory.ts';
 import { exists } from '../../../postgres/files/exists.ts';
+import { lastStartOn } from '../../../postgres/files/last-start.ts';
 import { readLockFile } from '../../../postgres/files/lock-file.ts';
 import { findServer } from '../../../postgres/files/server-processes.ts';
 import type { ServerUser } from '../../../postgres/files/server-user.ts';
@@ -78,7 +79,7 @@ const sessionSettings = {
 
 /** The program of the server on a data directory, with the variables by which it finds its libraries and locales. */
 export async function commandOf(dataDir: string): Promise<readonly string[]> {
-  const [program = ''] = (await readFile(join(dataDir, 'postmaster.opts'), 'utf8')).split(/ "|\n/);
+  const program = (await lastStartOn(dataDir))?.program ?? '';
   if (!(await exists(program)))
     throw new DrillLimit(
       `the standby's program ${program} does not exist here`,

@@ -41,6 +41,7 @@ export async function runPgUpgrade(
   try {
     const hba = join(folder, 'hba');
     await writeSynced(hba, 'local all all trust\n', privateOwnership(user));
+    expectPlainPaths([place.directory.root, target.place.directory.root, server.binDir, binDir, folder]);
     const options = {
       '--old-datadir': place.directory.root,
       '--new-datadir': target.place.directory.root,
@@ -83,11 +84,20 @@ function optionsOf(settings: Readonly<Record<string, string>>): readonly string[
 /** pg_upgrade passes these options to a shell, within quotes of its own. */
 function serverOptions(words: readonly string[]): string {
   const strange = words.find((word) => !/^[\w./=+:@-]+$/.test(word));
-  if (strange !== undefined)
-    throw new Error(
-      `the path ${strange} contains characters that pg_upgrade cannot handle; use a path without special characters`,
-    );
+  if (strange !== undefined) throw unusable(strange);
   return words.join(' ');
+}
+
+/** pg_upgrade starts its servers through a shell, with these paths between double quotes. */
+function expectPlainPaths(paths: readonly string[]): void {
+  const strange = paths.find((path) => /["$`\\\n]/.test(path));
+  if (strange !== undefined) throw unusable(strange);
+}
+
+function unusable(path: string): Error {
+  return new Error(
+    `the path ${path} contains characters that pg_upgrade cannot handle; use a path without special characters`,
+  );
 }
 
 async function keepScript(target: ManagedContext, path: string): Promise<string | null> {

@@ -3,6 +3,7 @@ import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { storedFiles } from '../../../domain/stored-files.ts';
 import { replaceFile } from '../../../postgres/files/durable-file.ts';
 import { exists } from '../../../postgres/files/exists.ts';
+import { lastStartOn } from '../../../postgres/files/last-start.ts';
 import { type Place, withSideFiles } from '../../../postgres/files/place.ts';
 import { majorOnDisk } from '../../../postgres/files/recovery-signal.ts';
 import { privateOwnership, type ServerUser } from '../../../postgres/files/server-user.ts';
@@ -57,8 +58,7 @@ async function configurationOf(place: Place, given: string | null, user: ServerU
 }
 
 async function lastArguments(root: string): Promise<readonly string[]> {
-  const line = await readFile(join(root, 'postmaster.opts'), 'utf8').catch(() => '');
-  return [...line.matchAll(/"([^"]*)"/g)].map(([, word = '']) => word);
+  return (await lastStartOn(root).catch(() => null))?.args ?? [];
 }
 
 /** The command line with which the data last served clients; null = none is known, or its configuration is gone. */

@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { describeError } from '../../../base/errors.ts';
 import { librariesIn, missingLibraries } from '../../../postgres/conf/libraries.ts';
 import { isTlsOn, tlsFiles, tlsObstacle, tlsSettings } from '../../../postgres/conf/tls-check.ts';
+import { folderObstacle, folderSettings } from '../../../postgres/control/folder-obstacle.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { programFile, runProgram } from '../../../postgres/control/program.ts';
 import { configuredValues } from './configured-values.ts';
@@ -27,6 +28,8 @@ export async function startObstacle(
       if (path !== '' && !(await isReadable(work, resolve(root, path), signal)))
         return `${name} is ${path}, which ${work.user?.name ?? 'the user of this agent'} cannot read`;
     }
+    const inFolders = await folderObstacle(root, work.user, await read(folderSettings), work.settings.clock, signal);
+    if (inFolders !== null) return inFolders;
     const [missing] = await missingLibraries(postgresOf(work), values);
     return missing === undefined
       ? await tlsObstacle(root, tls)

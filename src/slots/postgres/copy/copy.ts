@@ -131,11 +131,15 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
     {
       name: 'stop',
       mayBeGivenUp: true,
-      run: async () => {
+      run: async (signal) => {
         const pid = await postmasterPid(directory);
         const environment = pid === null ? null : passedOn(place, await startEnvironmentOf(pid));
         if (environment !== null) await writeStartEnvironment(directory, environment, await ownershipOf(directory));
         await pinSettings(directory, 'copy', work.pinned);
+        // After the pins, because they are part of the configuration that the start will read.
+        const obstacle = await place.control.obstacle(environment, signal ?? new AbortController().signal);
+        if (obstacle !== null)
+          throw new Error(`the standby was not stopped, because it would fail to start: ${obstacle}`);
         if (!(await isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0)))
           throw new Error('the server is no longer a standby');
         progress.stoppedAtMs = place.clock.monotonicMs();
@@ -297,6 +301,7 @@ async function giveUp(place: CopyPlace, progress: Progress, cause: unknown): Pro
     });
   }
   await clearStaging(directory);
+  await releasePins(directory);
   throw new Error(why, { cause });
 }
 

@@ -1,9 +1,8 @@
-import { join } from 'node:path';
 import { missingLibraries } from '../../../postgres/conf/libraries.ts';
 import { tlsObstacle } from '../../../postgres/conf/tls-check.ts';
 import type { Statement } from '../../../postgres/connection/statement.ts';
 import type { DataDirectory } from '../../../postgres/files/data-directory.ts';
-import { textOf } from '../../../postgres/files/durable-file.ts';
+import { lastStartOn } from '../../../postgres/files/last-start.ts';
 import { isStandbyOnDisk } from '../../../postgres/files/recovery-signal.ts';
 import { ServerError } from '../../../postgres/port.ts';
 import {
@@ -52,7 +51,7 @@ export async function checkUnattendedRestart(
     refuse(`line ${invalid.line} of ${invalid.file} is invalid (see the view pg_file_settings)`);
   const obstacle = (entries === null ? null : await ask(hbaObstacle())) ?? (await tlsObstacle(directory.root, next));
   if (obstacle !== null) refuse(obstacle);
-  const postgres = (await textOf(join(directory.root, 'postmaster.opts')))?.split(' "')[0]?.trim() ?? null;
+  const postgres = (await lastStartOn(directory.root))?.program ?? null;
   const [missing] = await missingLibraries(postgres, next);
   if (missing !== undefined) refuse(`shared_preload_libraries names ${missing}, which is not installed`);
   return pinned;

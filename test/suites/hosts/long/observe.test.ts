@@ -61,7 +61,7 @@ describe('the .deb with ha: observe', () => {
   test('doctor accepts the file of init, and warns without its commands', async () => {
     const doctor = (): Promise<string> => standby().set('slotkeeper doctor || true');
     const file = '/etc/slotkeeper/slotkeeper.yml';
-    expect(await doctor()).not.toMatch(/a rejoin needs|would restart the server with pg_ctl/);
+    expect(await doctor()).not.toMatch(/a rejoin needs|would restart the server without systemd/);
     await standby().set(`sed -i -E '/^ +(commands|start|stop):/d' ${file}`);
     expect(await doctor()).toContain(`systemctl stop ${debianUnit}`);
   });
