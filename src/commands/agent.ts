@@ -5,6 +5,10 @@ import { type AgentConfig, loadAgentConfig, type LoadedConfig } from '../config/
 import { besidePatroni, bootstrapNote } from '../config/patroni-file.ts';
 import { adopt } from '../config/reload.ts';
 import type * as Runner from '../daemon/run.ts';
+import { assumeMajor } from '../postgres/connection/event-triggers.ts';
+import { dataDirectory } from '../postgres/files/data-directory.ts';
+import { majorOnDisk } from '../postgres/files/recovery-signal.ts';
+import { bounded } from '../process/bounded.ts';
 import { type ExitCode, exitCodes } from './exit-code.ts';
 import { ConfigurationError, mistakes, UsageError } from './failure.ts';
 import { gatherEvidence } from './mode/evidence.ts';
@@ -22,6 +26,8 @@ export interface AgentFileOptions {
 
 /** How often an agent whose mode is not settled looks for further evidence. */
 const reviewEveryMs = 1_000;
+/** The disk of the data may hang, and its version is only a hint. */
+const versionWithinMs = 500;
 
 /** `slotkeeper agent`: runs until it is told to stop. */
 export async function agent(
@@ -123,8 +129,13 @@ async function configAsGiven(options: AgentFileOptions, terminal: Pick<Terminal,
   throw new ConfigurationError(`${mistakes(loaded.problems)} in ${options.configFile}`, loaded.problems);
 }
 
-function load({ configFile, ha }: AgentFileOptions, { env }: Pick<Terminal, 'env'>): Promise<LoadedConfig> {
-  return loadAgentConfig(configFile, env, ha === null ? [] : [['--ha', ['ha'], ha]]);
+async function load({ configFile, ha }: AgentFileOptions, { env }: Pick<Terminal, 'env'>): Promise<LoadedConfig> {
+  const loaded = await loadAgentConfig(configFile, env, ha === null ? [] : [['--ha', ['ha'], ha]]);
+  if ('config' in loaded) {
+    const major = await bounded(versionWithinMs, majorOnDisk(dataDirectory(loaded.config.postgresql.dataDir)));
+    if (major.kind === 'done') assumeMajor(major.value);
+  }
+  return loaded;
 }
 
 /** Other commands use this module too, and need none of the agent's code. */

@@ -153,7 +153,9 @@ async function inDatabase<T>(
   use: (connection: Connection) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  const connection = await connect(address, credentials, timeouts, signal);
+  // A change of a subscription must survive a failover of the subscriber, whatever the login does about triggers.
+  const options = { ...timeouts, cluster: 'other', settings: { synchronous_commit: 'on' } } as const;
+  const connection = await connect(address, credentials, options, signal);
   try {
     return await use(connection);
   } finally {

@@ -1,4 +1,14 @@
 import pg from 'pg';
+import {
+  hasLoginTriggers,
+  isByLoginTrigger,
+  permittedWay,
+  rememberTriggerWay,
+  triggerOptions,
+  type TriggerWay,
+  triggerWayOf,
+  wayAfterRefusal,
+} from './event-triggers.ts';
 import type { Wire } from './handshake.ts';
 import { silenceMs } from './liveness.ts';
 import { keepLogin } from './login.ts';
@@ -10,7 +20,6 @@ import { LoginError, ServerError } from '../port.ts';
 import { computeScramInline } from './scram.ts';
 import { sessionOptions, withoutNewerTimeouts } from './session.ts';
 import type { Address, Credentials, LoginSecrets } from '../settings.ts';
-import { sqlstate } from './sqlstate.ts';
 import type { Statement } from './statement.ts';
 import { OwnersSocket, ownerForRoot } from './owners-socket.ts';
 import { givenUp, serverError } from './trouble.ts';
@@ -23,8 +32,10 @@ export interface ConnectOptions {
   readonly statementTimeoutMs: number;
   /** A connection for replication commands; it takes statements without parameters only. `physical` logs in as a standby does. */
   readonly replication?: boolean | 'physical';
-  /** Keeps the defaults of the server, the database and the role, because a person's SQL runs in this session. */
+  /** Keeps the defaults of the server, the database and the role, and runs event triggers, because a person's SQL runs in this session. */
   readonly forPerson?: boolean;
+  /** `other`: the server need not have the version of the local data. */
+  readonly cluster?: 'own' | 'other';
   /** Called when somebody else ends the connection, once. */
   readonly onLost?: () => void;
   readonly known?: KnownServer;
@@ -73,7 +84,7 @@ export interface OpenConnection extends Connection {
 
 /**
  * Connects, or throws LoginError. Unless `forPerson` is set, the session overrides the defaults of the server, the
- * database and the role: see `session.ts`.
+ * database and the role (see `session.ts`), and runs no event triggers (see `event-triggers.ts`).
  */
 export async function connect(
   address: Address,
@@ -111,9 +122,6 @@ async function connectWith(
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
       connectionTimeoutMillis: options.connectTimeoutMs,
-      ...(options.forPerson === true
-        ? {}
-        : { options: sessionOptions(options.statementTimeoutMs, options.known?.major, options.settings) }),
       // Not `true`: with `database`, the ordinary lines of pg_hba.conf apply, and no `replication` line is needed.
       ...(options.replication === true ? { replication: 'database' } : {}),
       ...(options.replication === 'physical' ? { replication: 'true' } : {}),
@@ -123,19 +131,63 @@ async function connectWith(
     else if (!address.host.startsWith('/')) base.stream = () => new NamedSocket();
     const { known = {} } = options;
     const host = address.certifiedName ?? address.host;
-    const attempt = (config: pg.ClientConfig): Promise<OpenConnection> =>
-      negotiate({ verb, host, ssl: credentials.ssl, tls: secrets.tls, known }, (transport, watch) =>
+    const session =
+      options.forPerson === true ? '' : sessionOptions(options.statementTimeoutMs, known.major, options.settings);
+    const attempt = (forTriggers: string): Promise<Opened> => {
+      const config = { ...base, options: `${forTriggers} ${session}`.trim() };
+      return negotiate({ verb, host, ssl: credentials.ssl, tls: secrets.tls, known }, (transport, watch) =>
         open({ ...config, ...transport }, watch, verb, signal, options),
       );
-    return await attempt(base).catch((error: unknown) => {
-      if (!isByLoginTrigger(error)) throw error;
-      // Only superusers may set this, and older servers do not know it. If this attempt fails, too, the trigger's own error is reported.
-      const without = { ...base, options: `${base.options ?? ''} -c event_triggers=off` };
-      return attempt(without).catch(() => Promise.reject(error as Error));
-    });
+    };
+    // Such a connection belongs to no database, so it runs no trigger.
+    if (options.replication === 'physical') return await attempt('');
+    if (options.forPerson === true) return await despiteTrigger(attempt, '');
+    const way = triggerWayOf(address, secrets.user, options.cluster);
+    return await avoidingTriggers(attempt, way, (next) => rememberTriggerWay(address, secrets.user, next), signal);
   } catch (error) {
     throw serverError(verb, error);
   }
+}
+
+/** `major`: as the server has announced it; 0 = it has not. */
+type Opened = OpenConnection & { readonly major: number };
+
+/** Logs in with these further `options` of libpq. */
+type Attempt = (forTriggers: string) => Promise<Opened>;
+
+/** Tries `way` first, and calls `remember` with the one for the next login. */
+async function avoidingTriggers(
+  attempt: Attempt,
+  way: TriggerWay,
+  remember: (way: TriggerWay) => void,
+  signal: AbortSignal,
+): Promise<Opened> {
+  if (way === 'off') {
+    return attempt(triggerOptions(way)).catch((error: unknown) => {
+      const next = wayAfterRefusal(error);
+      if (next === null) throw error;
+      remember(next);
+      return attempt(triggerOptions(next));
+    });
+  }
+  const connection = await despiteTrigger(attempt, triggerOptions(way));
+  if (way === 'rejected') return connection;
+  try {
+    // The server may have been upgraded since, or the right granted.
+    remember(hasLoginTriggers(connection.major) ? await connection.run(permittedWay(), signal) : 'too_old');
+    return connection;
+  } catch (error) {
+    await connection.close();
+    throw error;
+  }
+}
+
+/** If a login trigger fails, tries without it. If that fails, too, the trigger's own error is reported. */
+function despiteTrigger(attempt: Attempt, forTriggers: string): Promise<Opened> {
+  return attempt(forTriggers).catch((error: unknown) => {
+    if (!isByLoginTrigger(error)) throw error;
+    return attempt(triggerOptions('off')).catch(() => Promise.reject(error as Error));
+  });
 }
 
 /** The server wants a password, and there is none. */
@@ -159,10 +211,9 @@ function passwordOf(
   );
 }
 
-/** From PostgreSQL 17 on, a database can have a login event trigger. One that writes makes every login on a standby fail. */
-function isByLoginTrigger(error: unknown): boolean {
-  const states: readonly unknown[] = [sqlstate.readOnlySqlTransaction, sqlstate.raiseException];
-  return error instanceof ServerError && states.includes(error.sqlstate);
+interface ParameterStatus {
+  readonly parameterName: string;
+  readonly parameterValue: string;
 }
 
 /** How long the server may take to close its end. */
@@ -174,13 +225,17 @@ async function open(
   verb: string,
   signal: AbortSignal,
   { onLost, known, statementTimeoutMs, mayOverrun = false }: ConnectOptions,
-): Promise<OpenConnection> {
+): Promise<Opened> {
   if (signal.aborted) throw givenUp(verb);
   const client = new pg.Client(config);
   watch(client.connection);
   client.connection.once('backendKeyData', ({ processID }: { readonly processID: number }) =>
     client.once('end', noteOwnSession(processID)),
   );
+  let major = 0;
+  client.connection.on('parameterStatus', ({ parameterName, parameterValue }: ParameterStatus) => {
+    if (parameterName === 'server_version') major = Number.parseInt(parameterValue, 10);
+  });
   let open = true;
   let isConnected = false;
   /** The server's message when it closed an idle connection. The next statement would only learn that the connection is gone. */
@@ -232,6 +287,7 @@ async function open(
     }
   };
   return {
+    major,
     run: ({ verb: doing, text, values, prepareAs, read }, asking) => {
       const query = {
         text,

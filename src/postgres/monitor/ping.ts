@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { lookup } from '../../names/lookup.ts';
+import { triggerOptions, triggerWayOf } from '../connection/event-triggers.ts';
 import { socketFile } from '../connection/local-sockets.ts';
 import type { Address } from '../settings.ts';
 import { sqlstate } from '../connection/sqlstate.ts';
@@ -11,7 +12,11 @@ const protocolVersion = 3 << 16;
 
 /** Like pg_isready: sends a startup message and reads the first reply. It needs no password, no certificate and no file. */
 export function ping(address: Address, user: string, timeoutMs: number): Promise<PingAnswer> {
-  const packet = Buffer.concat([Buffer.alloc(8), Buffer.from(`user\0${user}\0database\0${address.database}\0\0`)]);
+  // With `trust` or `peer` the server completes the login before it replies.
+  const options = triggerOptions(triggerWayOf(address, user));
+  const forTriggers = options === '' ? '' : `options\0${options}\0`;
+  const parameters = `user\0${user}\0database\0${address.database}\0${forTriggers}\0`;
+  const packet = Buffer.concat([Buffer.alloc(8), Buffer.from(parameters)]);
   packet.writeInt32BE(packet.length, 0);
   packet.writeInt32BE(protocolVersion, 4);
   return new Promise((resolve) => {

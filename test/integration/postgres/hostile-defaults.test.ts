@@ -4,6 +4,7 @@ import process from 'node:process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect } from '../../../src/postgres/connection/client.ts';
+import { ping } from '../../../src/postgres/monitor/ping.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import type { Statement } from '../../../src/postgres/connection/statement.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
@@ -173,6 +174,45 @@ describe.each(await eachPostgres())('sessions on PostgreSQL $version', (postgres
       await anew.close();
     },
   );
+
+  testWhere(major >= 17)('log in to a primary whose login trigger would wait for a dead standby', async () => {
+    const { address } = settingsFor(primary);
+    const admin = await connect(address, superuser, patient, never);
+    const logins = async (): Promise<unknown> => (await admin.answersTo('table public.logins', never))[0]?.rowCount;
+    const logIn = async (user: string, replication = false): Promise<void> => {
+      const credentials = { ...superuser, user, password: 'secret' };
+      await (await connect(address, credentials, { ...patient, replication }, never)).close();
+    };
+    await admin.answersTo(
+      `create role strong login superuser password 'secret';
+       create role weak login replication password 'secret';
+       alter function public.note_login() security definer;
+       set synchronous_commit = local`,
+      never,
+    );
+    await admin.answersTo(`alter system set synchronous_standby_names = 'dead'`, never);
+    await admin.answersTo('select pg_reload_conf()', never);
+    try {
+      const before = await logins();
+      await logIn('strong');
+      await logIn('strong', true);
+      expect(await ping(address, superuser.user, 10_000)).toBe('accepting');
+      expect(await logins()).toBe(before);
+
+      await logIn('weak');
+      expect(await logins()).toBe(Number(before) + 1);
+
+      // The first login after the grant only learns of it.
+      await admin.answersTo('grant set on parameter event_triggers to weak', never);
+      await logIn('weak');
+      await logIn('weak');
+      expect(await logins()).toBe(Number(before) + 2);
+    } finally {
+      await admin.answersTo('alter system reset synchronous_standby_names', never);
+      await admin.answersTo('select pg_reload_conf()', never);
+      await admin.close();
+    }
+  });
 
   testWhere(major >= 17)('mark slots over a replication connection', async () => {
     await above.createLogicalSlot({ name: 'marked', database: 'postgres', plugin: 'pgoutput' }, never);

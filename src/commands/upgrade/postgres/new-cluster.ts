@@ -198,16 +198,16 @@ async function expectPlugins(target: ManagedContext, plugins: readonly string[],
   await withPrivateServer(target, look, signal, quietAndNew);
 }
 
-/** From this version on `synchronized_standby_slots` can make consumers wait for standbys, which cannot reach such a server. */
+/** From this version on `synchronized_standby_slots` can make consumers wait for standbys, which cannot reach such a server, and a login can run a trigger. */
 const gateSince = 17;
 
 /**
- * Settings of a server that only the upgrade may change: no jobs, no subscriptions, no autovacuum. It logs to stderr, so that the command
+ * Settings of a server that only the upgrade may change: no jobs, subscriptions, autovacuum or login triggers. It logs to stderr, so that the command
  * can say why it does not start.
  */
 export function quiet(major: number): Readonly<Record<string, string>> {
   const usual = { max_worker_processes: '0', autovacuum: 'off', logging_collector: 'off', log_destination: 'stderr' };
-  return major < gateSince ? usual : { ...usual, synchronized_standby_slots: '' };
+  return major < gateSince ? usual : { ...usual, synchronized_standby_slots: '', event_triggers: 'off' };
 }
 
 /**

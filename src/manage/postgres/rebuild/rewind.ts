@@ -6,6 +6,7 @@ import type { DataSource } from '../../../domain/source.ts';
 import { storedFiles } from '../../../domain/stored-files.ts';
 import { parseUrl } from '../../../domain/url.ts';
 import { settingLine } from '../../../postgres/conf/conf-text.ts';
+import { triggerOptions, triggerWayOf } from '../../../postgres/connection/event-triggers.ts';
 import { sendTimeout } from '../../../postgres/connection/liveness.ts';
 import { serverError } from '../../../postgres/connection/trouble.ts';
 import { ProgramError } from '../../../postgres/control/command.ts';
@@ -104,8 +105,10 @@ async function rewind(
   await expectPrimary(work, source, database, signal);
   await rescueWal(work, hasStrayWal === true ? 'stray' : 'own', signal);
   await writePgpass(work);
+  // The source's synchronous standby may be this very server.
+  const options = triggerOptions(triggerWayOf(source, role.user)) || null;
   const args = [
-    `--source-server=${conninfoOf(work, source, role, { ...sendTimeout(major), dbname: database })}`,
+    `--source-server=${conninfoOf(work, source, role, { ...sendTimeout(major), dbname: database, options })}`,
     '--progress',
     ...(major < noSyncSince ? [] : ['--no-sync']),
     ...(await restoreOptions(work, major, restoreCommand, signal)),
