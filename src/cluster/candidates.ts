@@ -115,9 +115,15 @@ function unreadySlotsOn(
   const guard = config?.lead.promotionGuard;
   // Without a leader, members report no verdicts.
   const unready = unreadySlotsOf(leaderName(keys) === null ? { ...keys, status: null } : keys, member);
-  const slots = [...unready, ...tableSyncsAtRisk(keys, member)];
+  const slots = [...unready.filter((slot) => !onlyAwaitsPrimary(member, slot)), ...tableSyncsAtRisk(keys, member)];
   if (slots.length === 0 || guard === 'off') return null;
   if (acceptsUnreadySlots !== true) return { code: 'candidate_slots_unready', member: name, slots };
   const cause: Reason = { code: 'slots_required', unready: slots.length };
   return guard === 'require' && kind === 'switchover' ? { code: 'candidate_unfit', member: name, cause } : null;
+}
+
+/** A leader that hands over follows the new one, so a consumer that waits for its slot continues. */
+function onlyAwaitsPrimary({ slots }: Member, slot: string): boolean {
+  const verdict = slots.get(slot)?.verdict;
+  return verdict?.kind === 'not_ready' && codeOf(verdict.reason) === 'gate_awaits_primary';
 }

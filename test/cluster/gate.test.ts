@@ -10,7 +10,7 @@ import {
   untilProblem,
   untilReady,
 } from '../support/cluster-state.ts';
-import { memberSlots, twoStandbys, useCluster } from '../support/cluster.ts';
+import { listedProblems, memberSlots, twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { postgresMajorsSince } from '../support/majors.ts';
 import { slowdown } from '../support/slowdown.ts';
@@ -206,5 +206,21 @@ describe.each(postgresMajorsSince(nativeSince))('the gate, PostgreSQL %i', (majo
     await serverOf('alpha').rejoin(serverOf('beta'), 'backup');
     await untilListed('beta', ['alpha', 'gamma']);
     await untilListed('alpha', []);
+  });
+
+  test("reports an operator's own list on a standby while it names the primary's slot", async () => {
+    await cluster().configure({ loop_wait: 2, slots: memberSlots(cluster()) });
+    await untilListed('beta', []);
+    const gamma = cluster().member('gamma');
+    const list = async (names: string): Promise<void> => {
+      await gamma.server.query(`alter system set synchronized_standby_slots = '${names}'`);
+      await gamma.server.query('select pg_reload_conf()');
+    };
+    await list('alpha,beta');
+    await expect
+      .poll(() => listedProblems(gamma), { timeout: timeoutMs, interval: 500 })
+      .toContainEqual(expect.stringMatching(/former primary is back: synchronized_standby_slots .* lists beta/));
+    await list('alpha');
+    await untilReady(cluster(), ['orders'], ['gamma'], 'beta');
   });
 });

@@ -117,6 +117,9 @@ export const slotReasons = {
   /** `slots`: the names in `setting` that would never confirm a change. */
   gate_blocks: ({ setting, slots }: { readonly setting: GateList; readonly slots: readonly string[] }) =>
     `its consumer would stall after a promotion: ${setting} on this standby lists ${listed(slots, 'and', 5)}, which no other standby would stream through`,
+  /** The same, if the list would be sound after a switchover. */
+  gate_awaits_primary: ({ setting, slots }: { readonly setting: GateList; readonly slots: readonly string[] }) =>
+    `its consumer would stall after a failover until the former primary is back: ${setting} on this standby lists ${listed(slots, 'and', 5)}`,
 
   not_here: ({ cause }: { readonly cause: Cause | null }, say: Say) =>
     `not on this standby yet${cause === null ? '' : `: ${say(cause)}`}`,

@@ -198,12 +198,24 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   gate_blocks: {
     means:
-      "The list of standbys that consumers wait for names a slot that this server lacks and that no other standby uses. A base backup copies the primary's list, with this standby's own slot in it. No change would be lost, but consumers would get none after a promotion.",
+      "The list of standbys that consumers wait for names a slot that no other server would stream through after a promotion here. A base backup copies the primary's list, with this standby's own slot in it. No change would be lost, but consumers would get none after a promotion.",
     byItself: 'slotkeeper does not change a list that it has not set. Elections prefer another standby.',
     toDo: 'Remove the name from the setting in the message, on this standby, and reload the server. Or set `failover_slots.standby_slot_names`, so that slotkeeper keeps the list on every member.',
     inShort: 'remove the name from that setting there',
     details: [
-      "It is also reported if the list names the standby's own slot, which has the member's name.",
+      "It is also reported for the slot of a stopped or cascaded standby, and for an archiver's slot that is not declared.",
+      '`promotion_guard: require` excludes no standby for this reason, and the history records no gap.',
+    ],
+  },
+  gate_awaits_primary: {
+    means:
+      "The list of standbys that consumers wait for names the present primary's slot. No change would be lost, but after a failover consumers would get none until the former primary streams again.",
+    byItself: 'slotkeeper does not change a list that it has not set. Elections prefer another standby.',
+    toDo: 'Set `failover_slots.standby_slot_names`, so that slotkeeper keeps the list on every member. Or remove the name from the setting in the message, on this standby, and reload the server.',
+    inShort:
+      'remove the name from that setting there and reload, or let slotkeeper keep the list with failover_slots.standby_slot_names',
+    details: [
+      'It delays no switchover, because the former primary then follows the new one.',
       '`promotion_guard: require` excludes no standby for this reason, and the history records no gap.',
     ],
   },

@@ -87,7 +87,12 @@ export function withEvidence(found: SlotVerdict, view: View, look: ServerLook, c
   return unless(drilled, () => pastLimitBecause(look, copy, status) ?? blockAfterPromotion(view, look, copy) ?? unread);
 }
 
-const ofSoundCopies: ReadonlySet<string | null> = new Set<ReasonCode>(['past_wal_limit', 'gate_blocks', 'not_read']);
+const ofSoundCopies: ReadonlySet<string | null> = new Set<ReasonCode>([
+  'past_wal_limit',
+  'gate_blocks',
+  'gate_awaits_primary',
+  'not_read',
+]);
 
 /**
  * Whether the copy lacks no change. It is `ready`, or only a setting is in its way, or only a read is missing. Each can be so on every
@@ -128,7 +133,7 @@ export function withoutPastObstacle(found: SlotVerdict, look: ServerLook): SlotV
   const { reason } = found.verdict;
   // The primary's slots may be unknown now, so the list blocks until the reported names are removed from it.
   const isOver =
-    reason.code === 'gate_blocks'
+    reason.code === 'gate_blocks' || reason.code === 'gate_awaits_primary'
       ? !namesInList(look, reason.setting).some((name) => reason.slots.includes(name))
       : ['file_unreadable', 'past_wal_limit', 'too_much_wal', 'not_read'].includes(reason.code);
   return isOver ? { ...found, verdict: { kind: 'ready' } } : found;

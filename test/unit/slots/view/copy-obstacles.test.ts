@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { sayOutlook } from '../../../../src/agent/plan/outlook-words.ts';
 import { assess } from '../../../../src/cluster/assessment.ts';
+import { whyNot } from '../../../../src/cluster/candidates.ts';
 import { saidVerdict } from '../../../../src/domain/check.ts';
+import type { ClusterKeys } from '../../../../src/domain/cluster.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { ServerLook, ServerSettings } from '../../../../src/domain/server.ts';
 import { missingSlots, unreadySlots } from '../../../../src/manage/plan/fitness.ts';
@@ -17,8 +19,8 @@ import {
   gateProblemsOf,
   steps,
 } from '../../../support/gate.ts';
-import { aConfig, after, kindsOf, withLook } from '../../../support/situations.ts';
-import { aKey, aLogicalSlot, aMember, aPhysicalSlot, aStandbyLook } from '../../../support/turns.ts';
+import { aConfig, after, kindsOf, statusKey, withLook } from '../../../support/situations.ts';
+import { aKey, aLogicalSlot, aMember, aPhysicalSlot, aStandbyLook, aStatus, someKeys } from '../../../support/turns.ts';
 
 const codeOf = ({ verdicts }: View): string =>
   saidVerdict(verdicts.find(({ slot }) => slot === 'orders')!.verdict).code ?? 'ready';
@@ -34,11 +36,32 @@ function rememberedAfter(view: View, ...looks: readonly Partial<ServerLook>[]): 
 }
 
 describe('a standby list that slotkeeper does not keep', () => {
+  const { extras } = aMember('gamma');
+  const inUse = (active: boolean) => ({ restartLsn: 1n, xmin: null, catalogXmin: null, active });
+  const physical = new Map([...aStatus().extras!.physical, ['archiver', inUse(true)], ['abandoned', inUse(false)]]);
+  const others = {
+    gamma: {},
+    cascaded: { extras: { ...extras!, upstream: 'gamma', primarySlotName: 'cascaded' } },
+    renamed: { extras: { ...extras!, primarySlotName: 'other_name' } },
+    stopped: { state: 'stopped' },
+  } as const;
+  const members = new Map(someKeys().members);
+  for (const [name, over] of Object.entries(others)) members.set(name, aKey(aMember(name, over), { session: name }));
+  const consul = { ...withLook('beta', {}).consul, keys: someKeys({ members, status: statusKey({ physical }) }) };
   const standby = (settings: Partial<ServerSettings>, over: Partial<ServerLook> = {}, config = aConfig()): View =>
-    withLook('beta', { slots: [marked], settings: { ...aStandbyLook().settings, ...settings }, ...over }, { config });
+    withLook(
+      'beta',
+      { slots: [marked], settings: { ...aStandbyLook().settings, ...settings }, ...over },
+      { config, consul },
+    );
+  const having = (name: string, active: boolean) => ({ slots: [marked, aPhysicalSlot({ name, active })] });
+  const keysWith = ({ verdicts }: View): ClusterKeys => {
+    const beta = aMember('beta', { slots: new Map(verdicts.map((found) => [found.slot, found])) });
+    return someKeys({ members: new Map(someKeys().members).set('beta', aKey(beta, { session: 's' })) });
+  };
   const listing = (...names: string[]) => ({ synchronizedStandbySlots: names });
-  const extension = (standbySlotsMinConfirmed: number) => ({
-    failoverSlotsExtension: { standbySlotNames: ['alpha', 'beta'], standbySlotsMinConfirmed },
+  const extension = (standbySlotsMinConfirmed: number, name = 'beta') => ({
+    failoverSlotsExtension: { standbySlotNames: [name, 'gamma'], standbySlotsMinConfirmed },
   });
 
   test.each<[string, View]>([
@@ -48,6 +71,11 @@ describe('a standby list that slotkeeper does not keep', () => {
       standby(listing('beta'), { slots: [marked, aPhysicalSlot({ name: 'beta' })] }),
     ],
     ['an unknown slot', standby(listing('nobody'))],
+    ['the slot of a cascaded standby', standby(listing('cascaded'))],
+    ['the name of a standby that streams through another slot', standby(listing('renamed'))],
+    ['the slot of a stopped standby', standby(listing('stopped'))],
+    ["an archiver's slot, which is missing here", standby(listing('archiver'))],
+    ['a slot that exists here, and that nobody uses', standby(listing('abandoned'), having('abandoned', false))],
     [
       'an invalidated slot',
       standby(listing('old'), { slots: [marked, aPhysicalSlot({ name: 'old', walStatus: 'lost' })] }),
@@ -59,13 +87,33 @@ describe('a standby list that slotkeeper does not keep', () => {
   });
 
   test.each<[string, View]>([
-    ['the slot of another member', standby(listing('alpha'))],
-    ['a slot that exists here', standby(listing('mine'), { slots: [marked, aPhysicalSlot({ name: 'mine' })] })],
+    ['the slot of another standby', standby(listing('gamma'))],
+    ['a slot that is in use here', standby(listing('mine'), having('mine', true))],
+    ["an archiver's slot, which exists here", standby(listing('archiver'), having('archiver', false))],
     ['no effect on a slot without failover', standby(listing('beta'), { slots: [aLogicalSlot()] })],
     ['enough others for the extension', standby(extension(1))],
     ['to give way to a configured gate', standby(listing('beta'), {}, gateConfig())],
   ])('is sound if it has %s', (_, view) => {
     expect(codeOf(view)).toBe('ready');
+  });
+
+  test.each<[string, View]>([
+    ['alone', standby(listing('alpha'))],
+    ['beside that of a standby', standby(listing('alpha', 'gamma'))],
+    ['although it exists here', standby(listing('alpha'), having('alpha', false))],
+    ['for the extension', standby(extension(2, 'alpha'), { slots: [aLogicalSlot()] })],
+  ])("is reported if it names the primary's slot %s", (_, view) => {
+    expect(codeOf(view)).toBe('gate_awaits_primary');
+    expect([unreadySlots(view), missingSlots(view).size]).toEqual([1, 0]);
+    const { health, outlook } = assess(keysWith(view));
+    expect(health).toBe('warning');
+    expect(sayOutlook(outlook)).toMatch(/_slot(s|_names) on this standby lists alpha.*Hint: remove the name/);
+  });
+
+  test("delays a switchover, unless only the primary's slot is in the way", () => {
+    const handover = { kind: 'switchover', config: aConfig() } as const;
+    const refusal = (...names: string[]) => whyNot(keysWith(standby(listing(...names))), 'beta', handover)?.code;
+    expect([refusal('alpha'), refusal('alpha', 'beta')]).toEqual([undefined, 'candidate_slots_unready']);
   });
 
   test('counts in an election, but not for promotion_guard: require', () => {
@@ -74,12 +122,7 @@ describe('a standby list that slotkeeper does not keep', () => {
   });
 
   test('is not called a loss of changes', () => {
-    const { consul, verdicts } = standby(listing('beta'));
-    const beta = aKey(aMember('beta', { slots: new Map(verdicts.map((found) => [found.slot, found])) }), {
-      session: 's',
-    });
-    const keys = { ...consul.keys!, members: new Map(consul.keys!.members).set('beta', beta) };
-    const { outlook, concerns } = assess(keys);
+    const { outlook, concerns } = assess(keysWith(standby(listing('beta'))));
     const said = [sayOutlook(outlook), ...concerns.map(({ found }) => found)].join('\n');
     expect(said.match(/would deliver nothing/g)).toHaveLength(2);
     expect(said).not.toContain('miss changes');
@@ -90,11 +133,9 @@ describe('a standby list that slotkeeper does not keep', () => {
       slots: [marked],
       settings: { ...aStandbyLook().settings, ...listing(...names) },
     });
-    expect(rememberedAfter(standby(listing()), seen('beta'), seen('beta', 'alpha'), seen('alpha'))).toEqual([
-      'gate_blocks',
-      'gate_blocks',
-      'ready',
-    ]);
+    expect(
+      rememberedAfter(standby(listing()), seen('beta'), seen('beta', 'alpha'), seen('alpha'), seen('gamma')),
+    ).toEqual(['gate_blocks', 'gate_blocks', 'gate_awaits_primary', 'ready']);
   });
 
   test('is a problem on a primary once it has stalled consumers for a while', () => {
