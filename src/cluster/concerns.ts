@@ -14,6 +14,7 @@ import { memberConcerns } from './member-concerns.ts';
 import { currentStatus, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { outlookOf } from './outlook.ts';
+import { pauseConcerns } from './pause-concerns.ts';
 import { releaseConcerns } from './release-concerns.ts';
 import { lostTableSyncs } from './table-syncs.ts';
 
@@ -23,6 +24,7 @@ export function concernsIn(keys: ClusterKeys): readonly Concern[] {
   return [
     ...unreadableKeys(keys),
     ...failoverConcerns(keys, outlookOf(keys)),
+    ...pauseConcerns(keys),
     ...lostSlots(keys),
     ...lostTableSyncs(keys),
     ...consumerConcerns(keys),

@@ -121,8 +121,8 @@ export async function runAgent(
   const logUnused = ({ unused }: AgentConfig): void => {
     // In the other modes the file is often shared with the program that uses these settings.
     const level = ha === 'manage' ? 'warn' : 'info';
-    if (unused.length > 0)
-      logger[level]({ ha, settings: unused }, `These settings have no effect with ha: ${ha}: ${unused.join(', ')}`);
+    const fate = ha === 'beside' ? 'are left to Patroni' : `have no effect with ha: ${ha}`;
+    if (unused.length > 0) logger[level]({ ha, settings: unused }, `These settings ${fate}: ${unused.join(', ')}`);
   };
   logUnused(config);
   const logNote = (note: string): void => logger.warn({ note }, `A setting was adjusted or ignored: ${note}`);

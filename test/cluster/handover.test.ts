@@ -1,6 +1,6 @@
-import { readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { leaderName } from '../../src/domain/cluster.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { timeoutMs } from '../support/cluster-state.ts';
@@ -10,6 +10,7 @@ import { isCiSelection } from '../support/extent.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
+import { doctorFindings, waiting, whileArchiving } from '../support/next-primary.ts';
 
 describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
   'a planned handover, PostgreSQL $version',
@@ -114,6 +115,21 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       );
       await alter('reset wal_retrieve_retry_interval');
       expect(await untilWhole(cluster())).toBe(leader.name);
+    });
+
+    test("has a warning of doctor while an archiver's slot is undeclared, or a standby rejects the others", async () => {
+      const found = async (): Promise<readonly string[]> =>
+        (await doctorFindings(third.agent.configFile, 'next primary')).map((finding) => finding.found);
+      await whileArchiving(leader, () => expect.poll(found, waiting).toEqual([expect.stringMatching(/: archiver$/)]));
+      const hba = join(candidate.server.dataDir, 'pg_hba.conf');
+      const rules = await readFile(hba, 'utf8');
+      const load = async (text: string): Promise<void> => {
+        await writeFile(hba, text);
+        await candidate.server.query('select pg_reload_conf()');
+      };
+      onTestFinished(() => load(rules));
+      await load(`host replication all all reject\n${rules}`);
+      await expect.poll(found, waiting).toEqual([expect.stringContaining(`could not stream from ${candidate.name}`)]);
     });
 
     test('does not stop the primary for a dead candidate', async () => {

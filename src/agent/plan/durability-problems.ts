@@ -7,15 +7,16 @@ import type { ServerLook } from '../../domain/server.ts';
 import { clusterPostgresOf } from '../../manage/plan/cluster-postgres.ts';
 import { isOverruled } from '../../manage/view/lead-memory.ts';
 import { configOf, isUnconfirmed } from '../../turn/select.ts';
-import { siteOf } from '../../turn/site.ts';
+import { isBesidePatroni, siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 import { confirmationsOf, haveCommitsWaited } from '../view/commit-waits.ts';
 
 /**
- * Commits that cannot be confirmed, and settings that may lose acknowledged commits or damage the data. The latter only with
- * `ha: manage`; otherwise another manager is responsible for them.
+ * Commits that cannot be confirmed, and settings that may lose acknowledged commits or damage the data. The last only with
+ * `ha: manage`, where the configuration shows whether they are intended.
  */
 export function durabilityProblems(view: View, look: ServerLook): readonly Problem[] {
+  if (isBesidePatroni(view)) return [...unconfirmedProblems(view, look), ...weakCommitProblems(view, look)];
   if (view.self.ha !== 'manage') return unconfirmedProblems(view, look);
   const { settings } = look;
   const problems: Problem[] = [];
@@ -41,6 +42,7 @@ export function durabilityProblems(view: View, look: ServerLook): readonly Probl
   const isExplained = isOwnList && (!haveCommitsWaited(view) || (isLongAlone(view) && isStrict(view)));
   return [
     ...problems,
+    ...weakCommitProblems(view, look),
     ...managedProblems(view, look),
     ...(isExplained ? [] : unconfirmedProblems(view, look)),
     ...(isOwnList ? [] : ignoredListProblems(view, look)),
@@ -94,20 +96,24 @@ function isStrict(view: View): boolean {
   return configOf(view)?.lead.synchronousModeStrict === true;
 }
 
-function managedProblems(view: View, look: ServerLook): readonly Problem[] {
-  const { settings } = look;
-  const { plan, atMs, isSeen, pendingRestart } = view.memory.lead.configured;
-  const problems: Problem[] = [];
-  const { synchronousCommit } = settings;
+/** Synchronous mode, slotkeeper's or Patroni's, promises what this setting defeats. */
+function weakCommitProblems(view: View, { settings: { synchronousCommit } }: ServerLook): readonly Problem[] {
   const isWeak = synchronousCommit !== null && !['on', 'remote_apply'].includes(synchronousCommit);
-  if (configOf(view)?.lead.synchronousMode === true && isWeak) {
-    problems.push({
+  if (!isWeak || configOf(view)?.lead.synchronousMode !== true) return [];
+  return [
+    {
       code: 'synchronous_commit',
       severity: 'error',
       what: `synchronous_commit is ${synchronousCommit} for the whole server: commits are acknowledged before a synchronous standby has them on disk, and a failover may lose them`,
       fix: hints.synchronous_commit(siteOf(view)),
-    });
-  }
+    },
+  ];
+}
+
+function managedProblems(view: View, look: ServerLook): readonly Problem[] {
+  const { settings } = look;
+  const { plan, atMs, isSeen, pendingRestart } = view.memory.lead.configured;
+  const problems: Problem[] = [];
   const isTried = !isSeen && !isUnconfirmed(view, 'settings') && !view.running.has('settings');
   if (plan !== null && isTried && (view.local.lookedAtMs ?? 0) > atMs && isOverruled(look, plan)) {
     problems.push({

@@ -28,6 +28,7 @@ import { consulFindings } from './consul-checkup.ts';
 import { dataFindings } from './data-checkup.ts';
 import { environmentFindings } from './environment-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
+import { patroniHookFindings } from './patroni-hook.ts';
 import { restartFindings } from './restart-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
 import { ignoreSkipped, type Skip, type SkippedCheck, skippedIn, skippedLines } from './skipped.ts';
@@ -49,12 +50,14 @@ export async function doctor(
   const config = await agentConfig(options, terminal);
   const turn = await triedTurn(config, terminal.stop);
   const skipped: SkippedCheck[] = [...skippedIn(turn.view)];
-  const checked = await diagnoseFrom(turn, config, terminal.stop, (check) => void skipped.push(check));
+  const skip: Skip = (check) => void skipped.push(check);
+  const checked = await diagnoseFrom(turn, config, terminal.stop, skip);
+  const hook = await patroniHookFindings(config, options.configFile, terminal.stop, skip);
   const assessment = assessmentOfView(turn.view);
   const { health } = assessment;
   const takeover = await previewTakeover(options.configFile, config, turn, terminal);
   const streams = streamFindings(turn.view, config.postgresql.replicationCredentials ?? config.postgresql.credentials);
-  const findings = [...checked, ...streams, ...(takeover?.findings ?? [])];
+  const findings = [...checked, ...hook, ...streams, ...(takeover?.findings ?? [])];
   const { scope, name } = config;
   const explained = findings.filter(({ state, subject }) => state !== 'ok' && entryOf(subject) !== null);
   if (options.json) {

@@ -15,6 +15,8 @@ import { agentConfig } from '../agent.ts';
 import { defaultConfigFile } from '../arguments/default-file.ts';
 import type { Finding } from '../doctor/checkup.ts';
 import { diagnose, findingLines } from '../doctor/doctor.ts';
+import { patroniHookFindings } from '../doctor/patroni-hook.ts';
+import { type SkippedCheck, skippedLines } from '../doctor/skipped.ts';
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { ConfigurationError, UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -195,10 +197,13 @@ async function conclude(
   giveToken: string,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const findings = await diagnose(config, terminal.stop).catch((error: unknown) => {
+  const diagnosed = await diagnose(config, terminal.stop).catch((error: unknown) => {
     terminal.err(`could not run slotkeeper doctor: ${describeError(error)}`);
     return [];
   });
+  const skipped: SkippedCheck[] = [];
+  const hook = await patroniHookFindings(config, configFile, terminal.stop, (check) => void skipped.push(check));
+  const findings = [...diagnosed, ...hook];
   const isOwn = ({ member }: { readonly member: string | null }): boolean => member === config.name;
   const runs = findings.some((one) => isOwn(one) && one.subject === 'agent' && one.state === 'ok');
   // It is expected that no agent runs yet. On the primary this is also why nobody leads.
@@ -219,6 +224,7 @@ async function conclude(
     terminal.out('\nResult of slotkeeper doctor:');
     for (const line of findingLines(open, config.scope, config.name, terminal)) terminal.out(line);
   }
+  for (const line of skippedLines(skipped)) terminal.out(line);
   if (needsToken) {
     terminal.out(`\nThe agent cannot work yet: ${configFile} has no Consul token.`);
     for (const line of [...tokenInstructions(config), giveToken]) terminal.out(line);

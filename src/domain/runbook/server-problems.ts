@@ -136,7 +136,7 @@ export const serverProblems = {
   synchronous_commit: {
     means:
       'Synchronous mode is on, but `synchronous_commit` defeats it: commits are acknowledged before a standby has them. A failover may lose them.',
-    modes: ['manage'],
+    modes: ['beside', 'manage'],
     toDo: (site) => turnOn(site, 'synchronous_commit'),
   },
   synchronous_standby_names: {

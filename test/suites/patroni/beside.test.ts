@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Consumer } from '../../demo/consumer.ts';
 import type { Writer } from '../../demo/writer.ts';
 import { type SandboxMember, slotkeeperScript } from '../../sandbox/cluster.ts';
@@ -8,7 +8,8 @@ import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { missingToManage } from '../../sandbox/binaries.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { startedAt } from '../../support/cluster-state.ts';
-import { slotkeeper, useCluster } from '../../support/cluster.ts';
+import { listedProblems, logFileOf, slotkeeper, useCluster } from '../../support/cluster.ts';
+import { doctorFindings, waiting, whileArchiving } from '../../support/next-primary.ts';
 import { eventually } from '../../support/eventually.ts';
 import { membersExcept, untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
 import { editFile } from '../../support/member-file.ts';
@@ -80,6 +81,38 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
     const [standby] = membersExcept(cluster(), await untilWhole(cluster()));
     const ask = () => slotkeeper(memberOf(standby!), 'ready', '--ha', 'observe');
     await expect.poll(ask, { timeout: 60_000, interval: 1_000 }).toContain('every slot is ready here');
+  });
+
+  test("doctor finds Patroni's hook with a file of the agent's own, and warns if the hook is missing", async () => {
+    const member = memberOf(await untilWhole(cluster()));
+    const original = await readFile(member.agent.configFile, 'utf8');
+    const own = join(member.server.home, 'own.yml');
+    await writeFile(own, original.replace('pre_promote', 'before_stop'));
+    const about = (file: string) => doctorFindings(file, 'pre_promote', '--ha', 'beside');
+    expect(await about(own)).toMatchObject([{ state: 'ok' }]);
+    onTestFinished(() => writeFile(member.agent.configFile, original));
+    await editFile(member, ({ postgresql }) => delete postgresql['pre_promote']);
+    const hook = `sh -c 'slotkeeper promote --prepare ${own} || true'`;
+    expect(await about(own)).toMatchObject([{ state: 'warning', advice: expect.stringContaining(hook) as unknown }]);
+    expect(await readFile(logFileOf(member, 'beside'), 'utf8')).not.toMatch(/no effect.*pre_promote/);
+  });
+
+  test("doctor reports an archiver's slot until Patroni keeps it", async () => {
+    const member = memberOf(await untilWhole(cluster()));
+    const about = () => doctorFindings(member.agent.configFile, 'next primary', '--ha', 'beside');
+    await whileArchiving(member, async () => {
+      await expect.poll(about, waiting).toMatchObject([{ found: expect.stringMatching(/: archiver$/) as unknown }]);
+      await slotkeeper(member, 'edit-config', '--force', '--set', 'slots.archiver.type=physical');
+      expect(await about()).toEqual([]);
+    });
+    await slotkeeper(member, 'edit-config', '--force', '--set', 'slots.archiver=null');
+  });
+
+  test("status reports Patroni's pause", async () => {
+    const member = memberOf(await untilWhole(cluster()));
+    await slotkeeper(member, 'pause', '--wait');
+    expect(await listedProblems(member)).toContainEqual(expect.stringContaining('Patroni is paused'));
+    await slotkeeper(member, 'resume', '--wait');
   });
 
   test('all that the agents write is below <scope>/slotkeeper/', async () => {

@@ -156,7 +156,7 @@ describe('a physical slot on the primary', () => {
   const fixesFor = (name: string, active: boolean, config = aConfig()): unknown => {
     const physical = new Map([[name, { restartLsn: 1n, xmin: null, catalogXmin: null, active }]]);
     const keys = someKeys({ status: statusKey({ physical }) });
-    return otherClientFindings({ ...view, config, consul: { ...view.consul, keys } }).map(({ fix }) => textOf(fix));
+    return otherClientFindings({ ...view, consul: { ...view.consul, keys } }, config).map(({ fix }) => textOf(fix));
   };
 
   test('is reported if a client without an agent uses it', () => {

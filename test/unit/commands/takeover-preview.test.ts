@@ -67,8 +67,10 @@ describe('the leader beside Patroni', () => {
 });
 
 describe("Patroni's pre_promote", () => {
-  const documented = (page: string): string =>
-    /^ +pre_promote: (.*)$/m.exec(readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8'))?.[1] ?? '';
+  const documented = (page: string): readonly string[] => {
+    const text = readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8');
+    return [...text.matchAll(/^ +pre_promote: (.*)$/gm)].map(([, hook = '']) => hook);
+  };
 
   /** Whether Patroni would promote if slotkeeper exits with this status; null = it is not installed. */
   function promotes(hook: string, status: number | null): boolean {
@@ -80,14 +82,21 @@ describe("Patroni's pre_promote", () => {
     return spawnSync(program, words, { env: { PATH: folder } }).status === 0;
   }
 
+  const vetoesOf = (hook: string): unknown => [null, 0, 1, 2, 3, 4].filter((status) => !promotes(hook, status));
+
+  test('in the manual is harmless without slotkeeper, and only `ready` can veto a promotion', () => {
+    expect(documented('beside-patroni.md').map(vetoesOf)).toEqual([[], [1]]);
+    expect(documented('beside-patroni.md')).toContain(documented('switchover-and-failover.md')[0]);
+  });
+
   test.each([
-    ['beside-patroni.md', ['ready'], [1]],
-    ['switchover-and-failover.md', ['promote', '--prepare'], []],
-  ])('in %s is harmless without slotkeeper, and is what doctor advises', (page, words, vetoes) => {
-    const hook = documented(page);
-    expect([null, 0, 1, 2, 3, 4].filter((status) => !promotes(hook, status))).toEqual(vetoes);
+    [['ready'], [1]],
+    [['promote', '--prepare'], []],
+  ])('that calls %s directly gets a harmless wrapper from doctor', (words, vetoes) => {
     const [finding] = hookFindings('alpha', ['slotkeeper', ...words, '/etc/patroni/config.yml']);
-    expect(commandsIn(finding?.fix ?? '')).toEqual([hook]);
+    const [hook = ''] = commandsIn(finding?.fix ?? '');
+    expect(vetoesOf(hook)).toEqual(vetoes);
+    expect(documented('beside-patroni.md').join('\n')).toContain(hook.slice(0, -1));
     expect(hookFindings('alpha', ['sh', ...(splitWords(hook) ?? []).slice(1)])).toEqual([]);
   });
 });

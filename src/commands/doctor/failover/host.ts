@@ -9,8 +9,9 @@ import type { Finding } from '../checkup.ts';
 import { forRejoin, warning } from './members.ts';
 
 /** What `slotkeeper promote` and a rejoin need on this host. The agent itself reports missing privileges in the database. */
-export async function hostFindings({ name, postgresql }: AgentConfig): Promise<readonly Finding[]> {
-  const { binDir, dataDir } = postgresql;
+export async function hostFindings(config: AgentConfig): Promise<readonly Finding[]> {
+  const { name } = config;
+  const { binDir } = config.postgresql;
   const path = (process.env['PATH'] ?? '').split(delimiter);
   const tools = ['psql', 'pg_rewind', 'pg_basebackup'].filter(
     (tool) => !isInstalled(tool, binDir === null ? path : [binDir, ...path]),
@@ -24,11 +25,20 @@ export async function hostFindings({ name, postgresql }: AgentConfig): Promise<r
       ),
     );
   }
+  return [...findings, ...(await barrierNeeds(config))];
+}
+
+/** What the write barrier of a promotion needs on this host, in every mode. */
+export async function barrierNeeds({ name, postgresql: { dataDir } }: AgentConfig): Promise<readonly Finding[]> {
+  const path = (process.env['PATH'] ?? '').split(delimiter);
+  const findings: Finding[] = [];
   const guards = ['sh', 'timeout'].filter((program) => !isInstalled(program, ['/usr/bin', '/bin', ...path]));
   if (guards.length > 0)
-    findings.push(warning(name, `slotkeeper promote needs ${listed(guards)}`, 'install a shell and coreutils'));
+    findings.push(
+      warning(name, `the write barrier of a promotion needs ${listed(guards)}`, 'install a shell and coreutils'),
+    );
   if ((await findServer(dataDir).catch(() => null))?.postmaster == null) {
-    const found = `slotkeeper promote must signal the server's processes, and none was found for ${dataDir}`;
+    const found = `the write barrier of a promotion must signal the server's processes, and none was found for ${dataDir}`;
     findings.push(warning(name, found, 'run slotkeeper on the same host as the server, and in the same PID namespace'));
   }
   return findings;

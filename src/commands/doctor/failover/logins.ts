@@ -21,7 +21,7 @@ export interface Attempt {
   readonly passwordFix: string;
 }
 
-const invalidAuthorization = '28000';
+export const invalidAuthorization = '28000';
 const invalidPassword = '28P01';
 
 /**

@@ -1,6 +1,7 @@
 import { listed } from '../../../base/listed.ts';
 import { currentStatus } from '../../../cluster/members.ts';
 import { memberSlotIn } from '../../../cluster/names.ts';
+import type { DynamicConfig } from '../../../domain/config.ts';
 import { hint } from '../../../domain/hints/hint.ts';
 import { step } from '../../../domain/hints/steps.ts';
 import { isInternalSlotName } from '../../../domain/slot.ts';
@@ -49,13 +50,22 @@ export function slotFindings(view: View, members: readonly ExaminedMember[]): re
   ];
 }
 
-/** Physical slots in use on the primary that belong to no member, such as those of an archiver or a standby without an agent. */
-export function otherClientFindings(view: View): readonly Finding[] {
+/**
+ * Physical slots in use on the primary that belong to no member, such as those of an archiver or a standby without an agent.
+ * `memberSlots`: those of Patroni's members.
+ */
+export function otherClientFindings(
+  view: View,
+  config: DynamicConfig | null,
+  memberSlots: readonly string[] = [],
+): readonly Finding[] {
   const { keys } = view.consul;
-  const config = configOf(view);
   if (keys === null || config === null) return [];
   // This member may have no agent yet.
-  const known = new Set([freshLook(view.local)?.receiver?.slotName, ...config.slots.keys()]);
+  const own = freshLook(view.local)?.receiver?.slotName;
+  // With `ha: manage`, the slot of a member whose agent is stopped is kept on every server.
+  const retained = view.self.ha === 'manage' ? (currentStatus(keys)?.retainSlots ?? []) : [];
+  const known = new Set([own, ...retained, ...memberSlots, ...config.slots.keys()]);
   const slots = [...(currentStatus(keys)?.extras?.physical ?? [])]
     .filter(([name, { active }]) => active && !known.has(name) && !isIgnored(config, { type: 'physical', name }))
     .map(([name]) => name)

@@ -37,6 +37,9 @@ describe('settings with which acknowledged commits may be lost are problems, who
   ])('synchronous_commit = %s in synchronous mode: %s', (synchronousCommit, isProblem) => {
     expect(codesOf(withManaged({ synchronousCommit })).includes('synchronous_commit')).toBe(isProblem);
     expect(codesOf(withManaged({ synchronousCommit }, leadConfig({})))).not.toContain('synchronous_commit');
+    const config = { ...synchronous, patroni: { dropsCopies: false, copies: [] } };
+    const beside = withSettings('alpha', { synchronousCommit }, { config });
+    expect(codesOf(beside).includes('synchronous_commit')).toBe(isProblem);
   });
 
   test('synchronous mode without a synchronous standby, once there has been time for one', () => {
