@@ -61,6 +61,14 @@ export async function outsideObstacles(
   return { found };
 }
 
+/** Whether this path in the data directory is a link to a folder that may exist for the server, though not for this process. */
+export async function mayBeHidden({ root }: DataDirectory, path: string): Promise<boolean> {
+  const target = await readlink(join(root, path)).catch(() => null);
+  if (target === null) return false;
+  const files = await filesOfServer(root);
+  return files === null || (await files.mayUse(isAbsolute(target) ? target : path, X_OK)) === 'yes';
+}
+
 /** Null = they are not visible. In another container, even the server's links lead elsewhere. */
 async function filesOfServer(root: string): Promise<ServerFiles | null> {
   const pid = (await findServer(root)).postmaster?.pid;

@@ -14,6 +14,9 @@ export type PluginFacts = Pick<ServerLook, 'missingPlugins' | 'brokenPlugins'>;
 /** How soon the agent notices that a plugin's package was installed or removed. */
 const lookAgainMs = 15_000;
 
+/** A library can raise any error when it is loaded, but these concern the session: a conflict with recovery, a limit, a lock, its end. */
+const ofSession = /^(08|25|40|53|55P03|57)/;
+
 /** The last attempt to load a library. `error` null = it was loaded. */
 interface Load {
   readonly file: string;
@@ -39,12 +42,17 @@ export function watchPlugins(
     const [file, last] = [`${path} ${changed}`, loads.get(plugin)];
     if (last?.file === file && (last.error === null || last.isFinal)) return;
     const connection = await connect(signal);
+    let isLoading = false;
     try {
       const flaw = flawOf(await connection.run(readBinaryFile(path), signal));
+      isLoading = true;
       if (flaw === null) await connection.run(loadLibrary(plugin), signal);
       loads.set(plugin, { file, error: flaw === null ? null : `${path} ${flaw}`, isFinal: false });
     } catch (error) {
-      if (!(error instanceof ServerError) || error.trouble === 'stopping' || error.trouble === 'timeout') throw error;
+      if (!(error instanceof ServerError) || error.trouble === 'timeout' || ofSession.test(error.sqlstate ?? ''))
+        throw error;
+      // Only the library can have crashed the session.
+      if (error.sqlstate === null && !isLoading) throw error;
       loads.set(plugin, { file, error: error.message, isFinal: error.sqlstate === null });
     } finally {
       await connection.close();

@@ -11,7 +11,7 @@ import { nullWhenMissing } from '../../../postgres/files/durable-file.ts';
 import { recoverySettings, recoveryTargets } from '../sql/recovery-settings.ts';
 import { type CatalogAccess, type Findings, together, watchCatalogs } from './catalog-watch.ts';
 import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
-import { outsideObstacles } from './outside-files.ts';
+import { mayBeHidden, outsideObstacles } from './outside-files.ts';
 import { diskObstacles, fileObstacles } from './promotion-files.ts';
 
 type Settings = ReadonlyMap<string, string>;
@@ -50,6 +50,9 @@ export function watchPromotion(
     const settings = isKnown ? before.settings : await access.ask(recoverySettings(), signal);
     const round = before?.round ?? 0;
     const ofFiles = await fileObstacles(directory, look, round);
+    const [first] = ofFiles;
+    if (first?.kind === 'missing' && (await mayBeHidden(directory, first.path)))
+      throw new NotPossible(`${first.path} is a link to a folder that this process cannot see`);
     const [lasting, outside] = await Promise.all([
       lastingObstacles(directory, look, settings),
       outsideObstacles(directory, settings, majorOf(look.versionNum)),
