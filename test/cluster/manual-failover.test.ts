@@ -37,9 +37,7 @@ describe.each([15, 18])('a manual failover of a hand-made cluster on %i', { time
     const printed = await slotkeeper(member(name), 'doctor', '--json');
     expect(printed).not.toContain(replicationPassword);
     const { findings } = JSON.parse(printed) as { findings: (Warning & { subject: string; state: string })[] };
-    return findings.filter(
-      ({ subject, state, needed_for }) => subject === 'manual failover' && (state !== 'ok' || needed_for === 'rejoin'),
-    );
+    return findings.filter(({ subject, state }) => subject === 'manual failover' && state !== 'ok');
   }
 
   async function follow({ advice, hint }: Warning): Promise<void> {
@@ -86,7 +84,7 @@ describe.each([15, 18])('a manual failover of a hand-made cluster on %i', { time
     expect(found.includes('wal_log_hints')).toBe(major < 18);
     expect(first.find((warning) => warning.found.includes('wal_keep_size'))).toMatchObject({
       needed_for: 'rejoin',
-      state: 'ok',
+      state: 'warning',
     });
     for (const warning of first) await follow(warning);
     await untilAllRun(cluster());

@@ -25,6 +25,7 @@ import { mayRestartFor } from '../../slots/view/method.ts';
 import { freshLook } from '../../turn/select.ts';
 import { modeOf, siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
+import { unmadeChecksIn } from './skipped.ts';
 import { startHint, type StoppedData, unknownData } from './start-hint.ts';
 
 /** One prerequisite: its state, what was found, and how to correct it. */
@@ -35,7 +36,7 @@ export interface Finding {
   readonly state: 'ok' | Problem['severity'];
   readonly found: string;
   readonly fix: Advice | null;
-  /** Present if only this optional procedure needs the fix. The state is then `ok`. */
+  /** Present if only this optional procedure needs the fix. The state is then `ok`, and `warning` in JSON. */
   readonly needed_for?: 'rejoin';
 }
 
@@ -224,30 +225,22 @@ function prerequisites(look: ServerLook): readonly Prerequisite[] {
     { subject: 'privileges', unless: /^privilege_/, found: 'sufficient' },
   ];
   if (role === 'primary') return common;
-  const { promotionObstacles, loginRefusals, unmadeChecks = [] } = look;
-  const unmade = new Map(unmadeChecks.map(({ subject, why }) => [subject, `not checked: ${why}`]));
-  const others = [...unmade].filter(([subject]) => subject !== 'promotion' && subject !== 'consumer logins');
-  return [
-    ...common,
+  const unmade = unmadeChecksIn(look).map(({ subject }) => subject);
+  const checked: readonly Prerequisite[] = [
     {
       subject: 'promotion',
       unless: /^(not_promotable|replay_stalled)$/,
-      found:
-        unmade.get('promotion') ??
-        (promotionObstacles === undefined
-          ? 'not checked: the check has not ended in time'
-          : 'its limits, free space, recovery commands and folders allow it'),
+      found: 'its limits, free space, recovery commands and folders allow it',
     },
     {
       subject: 'consumer logins',
       unless: /^consumer_not_admitted$/,
-      found:
-        unmade.get('consumer logins') ??
-        (loginRefusals === undefined
-          ? 'not checked: no consumer has been seen streaming from the primary'
-          : 'pg_hba.conf admits them as on the primary'),
+      found: 'pg_hba.conf admits them as on the primary',
     },
-    ...others.map(([subject, found]) => ({ subject, unless: /^check_fails$/, found })),
+  ];
+  return [
+    ...common,
+    ...checked.filter(({ subject }) => !unmade.includes(subject)),
     {
       subject: 'primary_slot_name',
       unless: /^primary_slot_name$/,

@@ -82,7 +82,9 @@ export async function doctor(
 /** For JSON. Scripts run a fix that is a single command, and a shell would take backticks for a substitution. */
 export function withCommand(finding: Finding): Finding & { readonly advice: string | null } {
   const json = withFixAsText(finding);
-  return { ...json, fix: onlyCommandOf(finding.fix) ?? json.fix, advice: json.fix };
+  // To a script, `ok` means that nothing needs a fix.
+  const state = finding.needed_for === undefined ? finding.state : 'warning';
+  return { ...json, state, fix: onlyCommandOf(finding.fix) ?? json.fix, advice: json.fix };
 }
 
 /** All findings of `doctor` on a member with this configuration. */

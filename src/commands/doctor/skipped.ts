@@ -1,4 +1,5 @@
 import { printable } from '../../base/printable.ts';
+import type { ServerLook } from '../../domain/server.ts';
 import { freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { adviceLines } from '../terminal/advice-lines.ts';
@@ -7,7 +8,7 @@ import { adviceLines } from '../terminal/advice-lines.ts';
 export interface SkippedCheck {
   readonly subject: string;
   readonly why: string;
-  /** How to get the check made; null = another finding says so. */
+  /** How to get the check made; null = another finding or the reason says so. */
   readonly fix: string | null;
 }
 
@@ -29,7 +30,19 @@ export function skippedIn({ self, local, consul }: View): readonly SkippedCheck[
     why: 'only what their agents report is known here, not their files, tokens or Consul agents',
     fix: 'run `slotkeeper doctor` on each of them',
   };
-  return [...(freshLook(local) === null ? [server] : []), ...(others.length === 0 ? [] : [hosts])];
+  const look = freshLook(local);
+  return [...(look === null ? [server] : unmadeChecksIn(look)), ...(others.length === 0 ? [] : [hosts])];
+}
+
+/** The checks of a running server that have no result. */
+export function unmadeChecksIn(look: ServerLook): readonly SkippedCheck[] {
+  const whys = new Map<string, string>();
+  if (look.role === 'standby' && look.promotionObstacles === undefined)
+    whys.set('promotion', 'the check has not ended in time');
+  if (look.role === 'standby' && look.loginRefusals === undefined)
+    whys.set('consumer logins', 'no consumer has been seen streaming from the primary');
+  for (const { subject, why } of look.unmadeChecks ?? []) whys.set(subject, why);
+  return [...whys].map(([subject, why]) => ({ subject, why, fix: null }));
 }
 
 export function skippedLines(skipped: readonly SkippedCheck[]): readonly string[] {

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Turn } from '../../../src/agent/plan/plan.ts';
 import type { Finding } from '../../../src/commands/doctor/checkup.ts';
-import { examine, findingLines } from '../../../src/commands/doctor/doctor.ts';
+import { examine, findingLines, withCommand } from '../../../src/commands/doctor/doctor.ts';
+import { forRejoin, warning } from '../../../src/commands/doctor/failover/members.ts';
+import { skippedIn } from '../../../src/commands/doctor/skipped.ts';
 import { findingsOf } from '../../../src/commands/doctor/upkeep-checkup.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
 import { textOf } from '../../../src/domain/hints/hint.ts';
@@ -395,5 +397,21 @@ describe('what is printed', () => {
       '  ok      server: PostgreSQL 17.10',
       '1 error, 1 warning',
     ]);
+  });
+});
+
+describe('the state ok', () => {
+  it('is not that of a note in JSON', () => {
+    const note = forRejoin(warning('beta', 'wal_keep_size is 0', null));
+    expect(withCommand(note)).toMatchObject({ state: 'warning', needed_for: 'rejoin' });
+  });
+
+  it('is not that of a check that was not made', async () => {
+    const unmadeChecks = [{ subject: 'consumer logins', cause: 'not_possible', why: 'no right' }] as const;
+    const look = aStandbyLook({ promotionObstacles: [], loginRefusals: [], unmadeChecks });
+    const turn = turnOf('beta', someKeys(), { view: { local: { ...aView('beta').local, look } } });
+    const findings = await examine(turn, never);
+    expect([about(findings, 'promotion')?.state, about(findings, 'consumer logins')]).toEqual(['ok', undefined]);
+    expect(skippedIn(turn.view)).toContainEqual({ subject: 'consumer logins', why: 'no right', fix: null });
   });
 });
