@@ -54,7 +54,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.scope }} has no leader, has no standby that can take over, or has lost a slot'
+          summary: '{{ $labels.scope }} has no leader, has no standby that can take over, or has lost changes'
           description: Run `slotkeeper status`. It lists each problem with a hint.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#cluster_unhealthy'
       - alert: SlotkeeperConsumersWait
@@ -100,8 +100,17 @@ groups:
           severity: critical
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
-          description: "Stop the consumer and run `slotkeeper recreate-slot '<slot>'`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot '<slot>' --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: the report of the loss ends, although the consumer still lacks those changes; whatever still needs a dropped slot cannot continue"
+          description: "Stop the consumer and run `slotkeeper recreate-slot '<slot>'`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot '<slot>' --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: the slot works again, although the consumer still lacks those changes; whatever still needs a dropped slot cannot continue"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
+      - alert: SlotkeeperLossUnacknowledged
+        expr: max by (scope, slot) (slotkeeper_slot_unacknowledged_gaps) > 0
+        for: 0s
+        labels:
+          severity: critical
+        annotations:
+          summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has a gap that nobody has acknowledged
+          description: "Take a new snapshot for each consumer, or backfill the ranges in `slotkeeper slots --history`. Then run `slotkeeper acknowledge-loss '<id>'`. Risk: the alert for this loss and all earlier ones ends, although nothing is repaired"
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#loss_unacknowledged'
       - alert: SlotkeeperSlotWithoutStandby
         expr: max by (scope, slot) (slotkeeper_slot_verdict{type="logical", verdict="ready"} and on (scope, name) patroni_replica == 1) == 0
         for: 30m

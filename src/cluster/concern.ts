@@ -33,6 +33,7 @@ export const subjectEntries = {
   keys: 'no_keys',
   lag: 'cluster_unhealthy',
   leader: 'no_leader',
+  loss: 'loss_unacknowledged',
   'lost slot': 'changes_lost',
   'member names': 'cluster_unhealthy',
   missing: 'member_missing',

@@ -10,6 +10,7 @@ import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { configIn } from './config.ts';
 import { endangeredConsumersIn } from './consumers.ts';
 import { failoverConcerns } from './failover-concerns.ts';
+import { lossConcerns } from './losses.ts';
 import { memberConcerns } from './member-concerns.ts';
 import { currentStatus, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
@@ -27,6 +28,7 @@ export function concernsIn(keys: ClusterKeys): readonly Concern[] {
     ...pauseConcerns(keys),
     ...lostSlots(keys),
     ...lostTableSyncs(keys),
+    ...lossConcerns(keys),
     ...consumerConcerns(keys),
     ...absentSlots(keys),
     ...gateConcerns(keys, currentStatus(keys)?.extras?.gate ?? null),

@@ -67,6 +67,19 @@ export function withConsumerCommands<T>(program: Argv<T>, run: Run, terminal: Te
       }),
     )
     .command(
+      'acknowledge-loss <id>',
+      'End the alert for a recorded loss of changes, and for earlier ones',
+      (y) =>
+        placeOptions(y)
+          .alias('config', 'c')
+          .positional('id', { type: 'string', demandOption: true, describe: 'ID of the loss, as status shows it' })
+          .example('$0 acknowledge-loss 1767323045000', 'A later loss raises the alert again'),
+      run(async (args) => {
+        const { acknowledgeLoss } = await import('./slots/acknowledge-loss.ts');
+        return acknowledgeLoss({ ...accessOf(args), id: args.id }, terminal);
+      }),
+    )
+    .command(
       'connect [cluster]',
       'Proxy TCP connections to the current primary, and close them when it changes; runs until SIGTERM or SIGINT',
       (y) =>

@@ -4,7 +4,15 @@ import type { Ha } from '../domain/ha.ts';
 const groups: Readonly<Record<string, readonly string[]>> = {
   'Set up and run': ['init', 'doctor', 'agent', 'policy', 'demo'],
   'Inspect the cluster': ['status', 'list', 'topology', 'history', 'plan'],
-  'Slots and their consumers': ['slots', 'drill', 'subscriptions', 'recreate-slot', 'backup-info', 'restore-slots'],
+  'Slots and their consumers': [
+    'slots',
+    'drill',
+    'subscriptions',
+    'recreate-slot',
+    'acknowledge-loss',
+    'backup-info',
+    'restore-slots',
+  ],
   'Change the primary': ['switchover', 'failover', 'promote', 'ready', 'promote-cluster', 'demote-cluster'],
   Configure: ['show-config', 'edit-config', 'reload'],
   Maintain: ['restart', 'reinit', 'upgrade', 'pause', 'resume', 'flush', 'forget-member', 'remove'],

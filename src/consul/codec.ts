@@ -194,6 +194,7 @@ const decoders: {
   optimeLeader: decodeOptime,
   history: decodeHistory,
   slotHistory: decodeSlotHistory,
+  acknowledgedLoss: (raw) => raw.trim(),
   roster: decodeRoster,
   leaderHistory: decodeLeaderHistory,
   failover: decodeFailover,

@@ -10,6 +10,7 @@ export interface ScopeKeys {
   readonly optimeLeader: string;
   readonly history: string;
   readonly slotHistory: string;
+  readonly acknowledgedLoss: string;
   readonly roster: string;
   readonly leaderHistory: string;
   readonly restartTurn: string;
@@ -44,6 +45,7 @@ export type KeyPlace =
         | 'optimeLeader'
         | 'history'
         | 'slotHistory'
+        | 'acknowledgedLoss'
         | 'roster'
         | 'leaderHistory'
         | 'restartTurn'
@@ -83,6 +85,7 @@ export function scopeKeys(namespace: string, scope: string, layout: KeyLayout = 
     optimeLeader: `${home}optime/leader`,
     history: `${home}history`,
     slotHistory: `${home}slot_history`,
+    acknowledgedLoss: `${prefix}slotkeeper/acknowledged_loss`,
     roster: `${home}roster`,
     leaderHistory: `${home}leader_history`,
     restartTurn: `${prefix}slotkeeper/restart_turn`,
@@ -134,6 +137,8 @@ export function placeOf(keys: ScopeKeys, path: string): KeyPlace | null {
       return { kind: 'history' };
     case keys.slotHistory:
       return { kind: 'slotHistory' };
+    case keys.acknowledgedLoss:
+      return { kind: 'acknowledgedLoss' };
     case keys.roster:
       return { kind: 'roster' };
     case keys.leaderHistory:

@@ -297,6 +297,9 @@ export interface SlotHistoryEntry {
   readonly timestamp: string;
   readonly slots: readonly SlotVerdict[];
   readonly gaps: readonly Gap[];
+  /** What an operator names to acknowledge these gaps. Absent = they are no new loss, or an earlier release recorded them. */
+  readonly lossId?: number;
+  readonly isAcknowledged?: true;
   /** What consumers have read although the cluster has lost it; absent = nothing. */
   readonly undone?: readonly Undone[];
   /** For these slots `undone` may be incomplete; absent = it is complete, or an older version wrote the entry. */
@@ -340,6 +343,8 @@ export interface ClusterKeys {
   readonly optimeLeader: Key<Lsn> | null;
   readonly history: Key<readonly HistoryEntry[]> | null;
   readonly slotHistory: Key<readonly SlotHistoryEntry[]> | null;
+  /** The `lossId` up to which an operator has acknowledged the losses, as typed. */
+  readonly acknowledgedLoss: Key<string> | null;
   /** The members that the cluster has had, so that a missing one is noticed. */
   readonly roster: Key<Roster> | null;
   /** Who was the primary, and why that changed; oldest first. */
@@ -377,6 +382,7 @@ export const noKeys: ClusterKeys = {
   optimeLeader: null,
   history: null,
   slotHistory: null,
+  acknowledgedLoss: null,
   roster: null,
   leaderHistory: null,
   restartTurn: null,

@@ -184,8 +184,10 @@ export interface Gap {
   readonly from: Lsn;
   readonly to: Lsn | null;
   readonly why: string;
-  /** Only the slot's name was reused. Its consumer may be a new one, or have read the range from another slot. */
+  /** Only the slot's name was reused. Only earlier releases record this as a gap. */
   readonly isGuess?: true;
+  /** It could not be verified that the slot delivers the range, but nothing shows that it does not. */
+  readonly isUnproved?: true;
 }
 
 /** An advance of a copy just before its server is promoted. */

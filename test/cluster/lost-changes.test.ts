@@ -1,6 +1,7 @@
 import { mkdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { unacknowledgedLosses } from '../../src/cluster/losses.ts';
 import { currentStatus } from '../../src/cluster/members.ts';
 import { parseLsn } from '../../src/domain/lsn.ts';
 import { signalProcess } from '../sandbox/system.ts';
@@ -78,5 +79,25 @@ describe('changes that a consumer or the cluster has lost', { timeout: 4 * timeo
     await lose();
     expect(await slotkeeper(leader, 'slots')).toContain('slotkeeper recreate-slot');
     expect(await leader.server.query(`select 1 from pg_replication_slots where slot_name = 'orders'`)).toEqual([]);
+  });
+
+  test('stay CRITICAL until each is acknowledged, with the command or in Consul', async () => {
+    const leader = cluster().member(await untilWhole(cluster()));
+    const gapsInMetrics = async (): Promise<string | undefined> => {
+      const metrics = await (await fetch(`${leader.agent.restUrl}/metrics`)).text();
+      return /^slotkeeper_slot_unacknowledged_gaps\{.*slot="orders".*\} (\d+)/m.exec(metrics)?.[1];
+    };
+    const advice = await slotkeeper(leader, 'recreate-slot', 'orders', '--force');
+    const [first, second] = unacknowledgedLosses(await cluster().read()).map(({ id }) => String(id));
+    expect(advice).toContain(`slotkeeper acknowledge-loss ${second}`);
+    await expect.poll(gapsInMetrics, { timeout: timeoutMs }).toBe('2');
+
+    await slotkeeper(leader, 'acknowledge-loss', first!);
+    await expect.poll(gapsInMetrics, { timeout: timeoutMs }).toBe('1');
+    await expect(slotkeeper(leader, 'status', '--check')).rejects.toThrow(/CRITICAL - the consumer of orders lost/);
+
+    await cluster().consul.request('PUT', `/v1/kv/${cluster().keys.acknowledgedLoss}`, second);
+    await expect.poll(gapsInMetrics, { timeout: timeoutMs }).toBeUndefined();
+    expect(await slotkeeper(leader, 'status')).not.toContain('not acknowledged');
   });
 });

@@ -49,7 +49,7 @@ describe.each(clusterMajors().slice(-1))('slots that disappear from the configur
     expect(await page.text()).toContain('logical slot bills was dropped');
   });
 
-  test('the deadline and every row survive a failover; a recreated slot gets a gap record', async () => {
+  test('the deadline and every row survive a failover; a slot that is declared again gets no gap', async () => {
     await beta().server.untilReplayed(alpha().server);
     await alpha().agent.stop();
     await alpha().server.kill();
@@ -62,15 +62,12 @@ describe.each(clusterMajors().slice(-1))('slots that disappear from the configur
       `select from pg_logical_slot_peek_changes('orders', null, null) where data like '%INSERT%'`,
     );
     expect(rows).toHaveLength(100);
-    await eventually(async () => (await history()).some(({ gaps }) => gaps.length > 0), {
-      what: 'a gap record',
+    // The name does not show that anybody needed the changes before the new slot.
+    await eventually(async () => (await cluster().read()).status?.value?.extras?.logical.has('bills'), {
+      what: 'the new slot in status',
       timeoutMs,
     });
-    const drop = (await history()).flatMap(({ drops = [] }) => drops).find(({ slot }) => slot === 'bills');
-    expect((await history()).flatMap(({ gaps }) => gaps)).toMatchObject([
-      { slot: 'bills', from: drop?.from, isGuess: true },
-    ]);
-    await untilLogged([beta()], /slot bills may have missed changes/);
-    expect(await slotkeeper(beta(), 'slots', '--history')).toMatch(/bills .* possibly 0\//);
+    expect((await history()).flatMap(({ gaps }) => gaps)).toEqual([]);
+    expect(await slotkeeper(beta(), 'slots', '--history')).toMatch(/bills .* dropped /);
   });
 });

@@ -48,6 +48,10 @@ export function runHarmSeed(seed: number, sabotage: Sabotage = {}): Promise<Harm
 class HarmHistory {
   readonly #world: World;
   readonly #losses: Loss[] = [];
+  /** Whether the slot was declared when `status` last listed it. */
+  #wasDeclared = true;
+  /** Whether the agent has dropped the last slot because the configuration no longer had it. */
+  #wasRemoved = false;
   /** Until when each slot must be protected. A slot is listed once the leader has published it. */
   readonly #protectedUntilMs = new Map<LogicalPgSlot, number>();
   #harm: HarmReport['harm'] = null;
@@ -141,6 +145,7 @@ class HarmHistory {
       }
       const slot = ha.primary.logical(name);
       const status = this.#status();
+      if (status?.logical.has(name) === true) this.#wasDeclared = status.declared?.includes(name) === true;
       if (slot === undefined || slot.creating) continue;
       if (status?.logical.has(name) !== true) this.#requireUnprotected(slot);
       else if (isGood && status.declared?.includes(name) === true && status.logical.get(name)?.invalidation === null)
@@ -170,7 +175,8 @@ class HarmHistory {
         drops.some(({ slot, from }) => slot === dropped && from === source.confirmed) ||
         (source.invalidation !== null && gaps.some(({ slot }) => slot === dropped)),
     );
-    if (!isOnRecord) this.#harm ??= 'unrecorded_drop';
+    if (!isOnRecord) this.#harm ??= source.invalidation === null ? 'unrecorded_drop' : 'unrecorded_gap';
+    this.#wasRemoved = source.invalidation === null;
     if (random.chance(0.5)) time.in(0, () => this.#restart(server.name));
   }
 
@@ -191,11 +197,14 @@ class HarmHistory {
         },
       },
       began: (slot, before) => {
+        const isUndeclared = this.#wasRemoved || !this.#wasDeclared;
+        this.#wasRemoved = false;
         if (before === undefined || slot.confirmed <= before.position) return;
         this.#losses.push({
           slot: slot.name,
           from: before.position,
           to: slot.confirmed,
+          isUndeclared,
           atMs: this.#world.time.nowMs(),
         });
       },

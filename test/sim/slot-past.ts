@@ -15,11 +15,15 @@ interface Past {
   removed: boolean;
   /** The last status told of it: of others nobody can know after a failover. */
   published: boolean;
+  /** The last status that listed it had it as declared. */
+  declared: boolean;
 }
 
 /** What a consumer can no longer get: a record in `slot_history` has to say so (S3). */
 export interface Loss {
   readonly slot: string;
+  /** The slot was not declared when it was dropped, so the record of that drop is enough. */
+  readonly isUndeclared?: boolean;
   readonly from: Lsn;
   /** Where the slot went on; null = it did not. */
   readonly to: Lsn | null;
@@ -47,13 +51,17 @@ export class SlotPast {
       if (slot.creating || isTemplateName(slot.name)) continue;
       const position = this.#world.workload.consumers.get(slot.name)?.position ?? slot.confirmed;
       const published = this.#past.get(slot.name)?.published ?? false;
-      this.#past.set(slot.name, { position, removed: false, published });
+      const declared = this.#past.get(slot.name)?.declared ?? false;
+      this.#past.set(slot.name, { position, removed: false, published, declared });
     }
   }
 
   /** A leader has written this status. */
   published({ slots, extras }: Status): void {
-    for (const [name, past] of this.#past) past.published = slots.has(name) || extras?.lost.has(name) === true;
+    for (const [name, past] of this.#past) {
+      past.published = slots.has(name) || extras?.lost.has(name) === true;
+      if (slots.has(name)) past.declared = extras?.declared?.includes(name) === true;
+    }
   }
 
   /** An agent drops the slot on the primary. One that PostgreSQL invalidated was lost before. */
@@ -75,7 +83,7 @@ export class SlotPast {
     const loss = { slot: slot.name, from, to: slot.confirmed, atMs: this.#world.time.nowMs() };
     if (slot.madeBy === 'agent') return loss;
     if (!this.#isTold(slot.name)) return null;
-    this.#losses.push(loss);
+    this.#losses.push({ ...loss, isUndeclared: !past.declared });
     return null;
   }
 
@@ -127,7 +135,9 @@ function endedBy({ name, confirmed }: LogicalPgSlot, loss: Loss): readonly Loss[
 }
 
 /** Whether gaps on record tell all of it, one after the other. A failover may begin one where another has not ended. */
-export function isRecorded({ slot, from, to }: Loss, history: readonly SlotHistoryEntry[]): boolean {
+export function isRecorded({ slot, from, to, isUndeclared }: Loss, history: readonly SlotHistoryEntry[]): boolean {
+  const drops = isUndeclared === true ? history.flatMap((entry) => entry.drops ?? []) : [];
+  if (drops.some((drop) => drop.slot === slot && drop.from !== null && drop.from <= from)) return true;
   const gaps = history.flatMap((entry) => entry.gaps).filter((gap) => gap.slot === slot);
   // What is published lags behind the consumer, and a new slot is first seen a little after it has begun.
   for (let told = from; ;) {

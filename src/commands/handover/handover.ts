@@ -153,7 +153,8 @@ async function untilDone(
     candidate === null || candidate === leader ? `Successfully ${done}` : `${titled(done)} instead of "${candidate}"`,
   );
   const settled = await waitForKeys(reading, settlingMs, terminal.stop, (seen) => ({
-    isEnough: assess(seen).health !== 'critical',
+    // A loss does not end by itself.
+    isEnough: assess(seen).concerns.every(({ isCritical, subject }) => isCritical !== true || subject === 'loss'),
     seen,
   })).catch(() => keys);
   for (const line of listLines(summarize(access.scope, settled, []), terminal)) terminal.out(line);

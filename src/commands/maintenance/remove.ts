@@ -91,7 +91,8 @@ async function ownKeys({ access, consul }: ClusterReading, signal: AbortSignal):
     (key) => key.startsWith(`${own.prefix}slotkeeper/`) || key.startsWith(`${own.config}/`),
   );
   // These exist in every mode, and so do not show that agents ran beside a Patroni.
-  const isCommon = (key: string): boolean => key === own.configStatus || key.startsWith(`${own.config}/`);
+  const isCommon = (key: string): boolean =>
+    key === own.configStatus || key === own.acknowledgedLoss || key.startsWith(`${own.config}/`);
   // An agent that leads lists its terms, and every primary's agent has a part of its own in `status`.
   const status = keys.status?.value ?? null;
   const isSlotkeepers = keys.terms !== null || (status === null ? besideNames.every(isCommon) : status.extras !== null);

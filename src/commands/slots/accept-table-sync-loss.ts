@@ -6,6 +6,7 @@ import { exitCodes, type ExitCode } from '../exit-code.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
+import { acknowledgementLines } from './acknowledge-loss.ts';
 import { requestOperation } from './slot-requests.ts';
 
 const timeoutMs = 20_000;
@@ -50,6 +51,7 @@ export async function acceptTableSyncLoss(
   if (!(await unlessInterrupted(waiting, terminal, pending)))
     throw new Error(`the report has not ended yet; ${pending}`);
   terminal.out(`Success: slot ${slot} is no longer reported as lost.`);
+  for (const line of acknowledgementLines(reading.keys, slot)) terminal.out(line);
   return exitCodes.ok;
 }
 

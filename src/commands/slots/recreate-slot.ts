@@ -13,6 +13,7 @@ import { confirmed } from '../terminal/confirmation.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted, waitForKeys } from '../waiting.ts';
 import { acceptTableSyncLoss } from './accept-table-sync-loss.ts';
+import { acknowledgementLines } from './acknowledge-loss.ts';
 import { requestOperation } from './slot-requests.ts';
 
 /** The slot to recreate. `database` and `plugin` are needed only where the cluster no longer knows them; null = not given. */
@@ -58,6 +59,7 @@ export function recreateSlot(options: RecreateSlotOptions, terminal: Terminal): 
     terminal.out(
       `Success: slot ${slot} was recreated at ${formatLsn(start)}. Now take a new snapshot for its consumer, then start the consumer.`,
     );
+    for (const line of acknowledgementLines(reading.keys, slot)) terminal.out(line);
     return exitCodes.ok;
   });
 }

@@ -1,9 +1,10 @@
+import { withEachLossOnce } from '../../cluster/each-loss-once.ts';
 import { type SaidVerdict, saidVerdict, verdictWords } from '../../domain/check.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import { isProved } from '../../domain/loss.ts';
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Gap, Undone } from '../../domain/slot.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
-import { hasProvedGap, withEachLossOnce } from '../../report/summaries/losses.ts';
 import { mayHaveDiscarded } from '../../report/summaries/slot-drops.ts';
 import { possibleGaps, unverifiedText } from '../../report/summaries/unverified.ts';
 import { formerSiteText } from '../../report/words/slots.ts';
@@ -96,7 +97,7 @@ function rowOf(
     );
   const text = possibleGap === undefined ? 'changes already read' : 'changes already read, unknown';
   const withoutGap: Cell = vain.length === 0 ? unread : { text, colour: 'red' };
-  const ranges = own.map((gap) => `${gap.isGuess === true ? 'possibly ' : ''}${describeRange(gap)}`);
+  const ranges = own.map((gap) => `${isProved(gap) ? '' : 'possibly '}${describeRange(gap)}`);
   const reasons = new Set([
     ...(verdict?.reason === undefined ? [] : [verdict.reason]),
     ...own.map(({ why }) => why),
@@ -110,7 +111,7 @@ function rowOf(
     name,
     verdict === null ? '' : { text: verdictWords[verdict.kind], colour: verdictColours[verdict.kind] },
     found?.position == null ? '' : formatLsn(found.position),
-    own.length === 0 ? withoutGap : { text: ranges.join(', '), colour: hasProvedGap(own) ? 'red' : 'yellow' },
+    own.length === 0 ? withoutGap : { text: ranges.join(', '), colour: own.some(isProved) ? 'red' : 'yellow' },
     [...reasons].join('; '),
   ];
 }

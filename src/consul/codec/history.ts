@@ -1,10 +1,13 @@
 import type { HistoryEntry, SlotHistoryEntry } from '../../domain/cluster.ts';
+import { awaitsAcknowledgement, foldedLosses } from '../../domain/loss.ts';
+import { latestWallMs } from '../../domain/slot-drop.ts';
 import type { Gap, SlotVerdict, Undone } from '../../domain/slot.ts';
 import { stamped } from '../../domain/stored-format.ts';
 import { readUnverified, slotNames, unverifiedToJson } from './former-primary.ts';
 import { packedText, unpacked } from './packed.ts';
 import {
   arrayField,
+  countField,
   describe,
   fieldOf,
   isArray,
@@ -25,6 +28,8 @@ import { lsnToJson, optionalLsnToJson } from './writing.ts';
 
 const maxEntries = 100;
 const maxBytes = 256 * 1024;
+/** The room for unacknowledged losses that no longer fit into those limits. */
+const maxOlderLossBytes = 64 * 1024;
 /** A larger entry may be compressed, so that one promotion with many slots does not displace all older records. */
 const maxPlainEntryBytes = 64 * 1024;
 /** Every agent decodes the whole key, so a compressed entry counts at least this much for each slot in it. */
@@ -71,20 +76,35 @@ export function encodeSlotHistory(slotHistory: readonly SlotHistoryEntry[]): str
 }
 
 /**
- * The newest entries (the last ones) that fit into the key: at most 100 and 256 KiB of JSON, half of what Consul takes,
- * so that `slot_history` never makes the transaction that records a promotion fail. The newest entry always stays.
+ * The entries that fit into the key: the newest ones, and every older one with an unacknowledged loss. Those have room of their
+ * own, because the leader needs its newest records too.
  */
 export function boundSlotHistory(slotHistory: readonly SlotHistoryEntry[]): readonly SlotHistoryEntry[] {
+  const newest = newestEntries(slotHistory);
+  const older = slotHistory.filter((entry) => awaitsAcknowledgement(entry) && !newest.includes(entry));
+  const bytes = older.reduce((sum, entry) => sum + storedBytes(entry), 0);
+  return [...(bytes <= maxOlderLossBytes ? older : foldedLosses(older)), ...newest];
+}
+
+/**
+ * At most 100 entries and 256 KiB of JSON, half of what Consul takes, so that `slot_history` never makes the transaction that
+ * records a promotion fail. The newest entry always stays.
+ */
+function newestEntries(slotHistory: readonly SlotHistoryEntry[]): readonly SlotHistoryEntry[] {
   const newest = withoutSurplusDrops(slotHistory).slice(-maxEntries);
   let bytes = 2;
   let kept = 0;
   for (const entry of newest.toReversed()) {
-    const items = entry.slots.length + entry.gaps.length + (entry.drops?.length ?? 0);
-    bytes += Math.max(new TextEncoder().encode(promotionText(entry)).length + 1, items * leastBytesPerItem);
+    bytes += storedBytes(entry);
     if (kept > 0 && bytes > maxBytes) break;
     kept += 1;
   }
   return newest.slice(newest.length - kept);
+}
+
+function storedBytes(entry: SlotHistoryEntry): number {
+  const items = entry.slots.length + entry.gaps.length + (entry.drops?.length ?? 0);
+  return Math.max(Buffer.byteLength(promotionText(entry)) + 1, items * leastBytesPerItem);
 }
 
 /** In a full history, drops take at most half of the entries, so that short-lived slots do not displace the gap records. */
@@ -154,6 +174,7 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     `${place} unverified`,
   );
   const writableFrom = lsnField(object, 'writable_from', complain, place);
+  const lossId = countField(object, 'loss_id', [0, latestWallMs], complain, place);
   const resumed = slotNames(object, 'resumed', complain, place);
   const drops = readItems(arrayOf('drops'), `${place} drop `, (item, at) => readDrop(item, at, complain));
   return {
@@ -162,6 +183,8 @@ function readPromotion(value: Json, place: string, complain: Complain): SlotHist
     timestamp,
     slots: readItems(arrayOf('slots'), `${place} slot `, (item, at) => readNamedVerdict(item, at, complain)),
     gaps: readItems(arrayOf('gaps'), `${place} gap `, (item, at) => readGap(item, at, complain)),
+    ...(lossId === null ? {} : { lossId }),
+    ...(fieldOf(object, 'acknowledged') === true ? { isAcknowledged: true } : {}),
     ...(undone.length === 0 ? {} : { undone }),
     ...(unverified === null ? {} : { unverified }),
     ...(writableFrom === null ? {} : { writableFrom }),
@@ -206,6 +229,7 @@ function readGap(value: Json, place: string, complain: Complain): Gap | null {
     to: lsnField(object, 'to', complain, place),
     why: textField(object, 'why', complain, place) ?? '',
     ...(fieldOf(object, 'guess') === true ? { isGuess: true } : {}),
+    ...(fieldOf(object, 'unproved') === true ? { isUnproved: true } : {}),
   };
 }
 
@@ -223,17 +247,20 @@ function readUndone(value: Json, place: string, complain: Complain): Undone | nu
 function promotionText(entry: SlotHistoryEntry, plainBytes: number = maxPlainEntryBytes): string {
   const { timeline, leader, timestamp } = entry;
   const slots = entry.slots.map((verdict): JsonObject => ({ slot: verdict.slot, ...slotVerdictToJson(verdict) }));
-  const gaps = entry.gaps.map(({ slot, from, to, why, isGuess }) => ({
+  const gaps = entry.gaps.map(({ slot, from, to, why, isGuess, isUnproved }) => ({
     slot,
     from: lsnToJson(from),
     to: optionalLsnToJson(to),
     why,
     ...(isGuess === true ? { guess: true } : {}),
+    ...(isUnproved === true ? { unproved: true } : {}),
   }));
   const undone = (entry.undone ?? []).map(({ slot, from, to }) => ({ slot, from: lsnToJson(from), to: lsnToJson(to) }));
   const site = entry.formerSite;
   const document = {
     ...stamped('slotHistory', { timeline, leader, timestamp, slots, gaps }),
+    ...(entry.lossId === undefined ? {} : { loss_id: entry.lossId }),
+    ...(entry.isAcknowledged === true ? { acknowledged: true } : {}),
     ...(undone.length === 0 ? {} : { undone }),
     ...(entry.unverified === undefined ? {} : { unverified: unverifiedToJson(entry.unverified) }),
     ...(entry.writableFrom === undefined ? {} : { writable_from: lsnToJson(entry.writableFrom) }),

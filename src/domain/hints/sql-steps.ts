@@ -87,7 +87,13 @@ export const sqlSteps = named({
     run(
       shell`slotkeeper recreate-slot ${slot}`,
       anywhere,
-      'the report of the loss ends, although the consumer still lacks those changes',
+      'the slot works again, although the consumer still lacks those changes',
+    ),
+  acknowledgeLoss: (id: number | string = '<id>') =>
+    run(
+      shell`slotkeeper acknowledge-loss ${id}`,
+      anywhere,
+      'the alert for this loss and all earlier ones ends, although nothing is repaired',
     ),
   recreateUnknownSlot: (slot: string = '<slot>') =>
     run(shell`slotkeeper recreate-slot ${slot} --database postgres --plugin pgoutput`, anywhere),

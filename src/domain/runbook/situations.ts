@@ -1,5 +1,6 @@
 import { hint } from '../hints/hint.ts';
 import { example } from '../hints/steps.ts';
+import { afterGap } from './after-loss.ts';
 import type { Entry } from './entry.ts';
 
 /** Situations that only external monitoring can detect, so no agent has a code for them. */
@@ -15,6 +16,17 @@ export const situationEntries = {
       'A member of the cluster has no key in Consul: its host is down, or its agent has stopped or cannot reach Consul. Its slots are not maintained, and it cannot take over.',
     toDo: hint`\`slotkeeper list\` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, ${example.forgetMember()}.`,
     over: '`slotkeeper list` shows no member as missing.',
+  },
+  loss_unacknowledged: {
+    means:
+      'The history of slots has a gap that no operator has acknowledged. The slot may work again, but its consumer lacks the changes in that range.',
+    toDo: afterGap(),
+    over: '`slotkeeper status` no longer reports the loss.',
+    details: [
+      '`slotkeeper status` and the Consul check show the ID. An acknowledgement covers that loss and the earlier ones, never a later one.',
+      'Without the command, write the ID into the key `<namespace>/<scope>/slotkeeper/acknowledged_loss` with `consul kv put`.',
+      'A gap is CRITICAL. It is a WARNING if the consumer only "may have missed" changes, because a check could not be made.',
+    ],
   },
   table_sync_lost: {
     means:
@@ -35,7 +47,7 @@ export const situationEntries = {
   },
   cluster_unhealthy: {
     means:
-      'The health of the cluster is not OK. CRITICAL: there is no leader, no standby can take over, there are several primaries, or a slot is lost. WARNING: a failover would lose something, or there is another problem.',
+      'The health of the cluster is not OK. CRITICAL: there is no leader, no standby can take over, there are several primaries, a slot is lost, or a loss is not acknowledged. WARNING: a failover would lose something, or there is another problem.',
     toDo: 'Run `slotkeeper status`. It lists each problem with a hint.',
     over: '`slotkeeper status --check` exits with status 0.',
   },

@@ -1,6 +1,9 @@
+import { grouped } from '../../base/grouped.ts';
+import { unacknowledgedLosses } from '../../cluster/losses.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { saidVerdict } from '../../domain/check.ts';
+import { isProved } from '../../domain/loss.ts';
 import type { Gap, SlotVerdict, VerdictKind } from '../../domain/slot.ts';
 import { ongoingFailures } from '../../slots/plan/may-start.ts';
 import { freshLook } from '../../turn/select.ts';
@@ -119,6 +122,13 @@ export const slotkeeperMetrics: readonly Metric[] = [
     samples: ({ view }) =>
       gapSamples(view.consul, ({ from, to }) => (to === null ? 0 : Math.max(0, Number(to - from)))),
   },
+  {
+    name: 'slotkeeper_slot_unacknowledged_gaps',
+    help: 'Proved gaps of the slot that no operator has acknowledged; absent if there is none.',
+    type: 'gauge',
+    labels: ['slot'],
+    samples: unacknowledgedSamples,
+  },
   ...consumerMetrics,
   ...gateMetrics,
   ...outlookMetrics,
@@ -187,12 +197,19 @@ function templateSamples({ view, plan }: MetricSource): readonly Sample[] {
 
 function gapSamples(consul: ConsulView, weight: (gap: Gap) => number): readonly Sample[] {
   const sums = new Map<string, number>();
-  const recorded = (consul.keys?.slotHistory?.value ?? []).flatMap(({ gaps }) => gaps);
+  const recorded = (consul.keys?.slotHistory?.value ?? [])
+    .flatMap(({ gaps }) => gaps)
+    .filter(({ isGuess }) => isGuess !== true);
   const open = [...(consul.keys?.status?.value?.extras?.lost ?? [])]
     .map(([slot, { from, why }]): Gap => ({ slot, from, to: null, why }))
     .filter((gap) => !recorded.some(({ slot, from }) => slot === gap.slot && from === gap.from));
   for (const gap of [...recorded, ...open]) sums.set(gap.slot, (sums.get(gap.slot) ?? 0) + weight(gap));
   return [...sums].map(([slot, value]) => ({ labels: { slot }, value }));
+}
+
+function unacknowledgedSamples({ view: { consul } }: MetricSource): readonly Sample[] {
+  const proved = consul.keys === null ? [] : unacknowledgedLosses(consul.keys).filter(isProved);
+  return [...grouped(proved, ({ slot }) => slot)].map(([slot, gaps]) => ({ labels: { slot }, value: gaps.length }));
 }
 
 function problemSamples({ plan }: MetricSource): readonly Sample[] {

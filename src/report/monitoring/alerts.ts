@@ -84,7 +84,7 @@ const named: readonly Alert[] = [
     entry: 'cluster_unhealthy',
     expr: inHealth('critical'),
     for: '5m',
-    summary: '{{ $labels.scope }} has no leader, has no standby that can take over, or has lost a slot',
+    summary: '{{ $labels.scope }} has no leader, has no standby that can take over, or has lost changes',
   },
   {
     name: 'SlotkeeperConsumersWait',
@@ -126,6 +126,15 @@ const named: readonly Alert[] = [
     expr: 'slotkeeper_slot_verdict{type="logical", verdict="lost"} == 1 unless on (scope, name) patroni_replica == 1',
     for: '1m',
     summary: 'The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes',
+  },
+  {
+    name: 'SlotkeeperLossUnacknowledged',
+    severity: 'critical',
+    entry: 'loss_unacknowledged',
+    expr: 'max by (scope, slot) (slotkeeper_slot_unacknowledged_gaps) > 0',
+    for: '0s',
+    summary:
+      'The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has a gap that nobody has acknowledged',
   },
   {
     name: 'SlotkeeperSlotWithoutStandby',

@@ -3,7 +3,6 @@ import { causeText, changeText, groupedEffects } from '../summaries/failover-wor
 import { unknownSlots, unverifiedText } from '../summaries/unverified.ts';
 import { timeOf } from './figures.ts';
 import { failoversOf, type Failover } from '../summaries/failovers.ts';
-import { hasProvedGap } from '../summaries/losses.ts';
 import { type DatedDrop, describeDrop, dropsOf, mayHaveDiscarded } from '../summaries/slot-drops.ts';
 import { formerSiteText } from '../words/slots.ts';
 import { html, type Html } from './html.ts';
@@ -28,7 +27,8 @@ function dropItem(drop: DatedDrop): Html {
 
 function failoverItem(failover: Failover): Html {
   const { timeline, isPromotion, leader, timestamp, slots } = failover;
-  const isHarmless = slots === null || (!hasProvedGap(slots.gaps) && (slots.undone ?? []).length === 0);
+  const isHarmless =
+    slots === null || (slots.gaps.every(({ isGuess }) => isGuess === true) && (slots.undone ?? []).length === 0);
   const isCertain = slots === null || unknownSlots(slots).size + slots.gaps.length === 0;
   return html`<li class="${!isHarmless ? 'bad' : isCertain ? 'good' : 'poor'}">
     <p>

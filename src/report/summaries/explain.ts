@@ -2,6 +2,7 @@ import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../../domain/cluster.ts';
+import { isProved } from '../../domain/loss.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { possibleGaps, unknownSlots } from './unverified.ts';
@@ -76,7 +77,7 @@ export function describePromotion(entry: SlotHistoryEntry): string {
   const doubt = unknown === 0 ? '' : `; the consumers of ${inDoubt} may hold changes that the cluster lost`;
   const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
   const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
-  const losses = [...grouped(gaps, ({ isGuess }) => (isGuess === true ? 'may have missed' : 'lost'))];
+  const losses = [...grouped(gaps, (gap) => (isProved(gap) ? 'lost' : 'may have missed'))];
   const lost =
     gaps.length === 0 ? none : losses.map(([verb, group]) => `${slotNames(group)} ${verb} changes`).join('; ');
   const vain = undone.length === 0 ? '' : `; the consumers of ${slotNames(undone)} hold changes that the cluster lost`;

@@ -2,12 +2,12 @@ import { grouped } from '../../base/grouped.ts';
 import { sizeText } from '../../base/size.ts';
 import { verdictWords } from '../../domain/check.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
+import { isProved } from '../../domain/loss.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { causeClasses, type ChangeCause } from '../../domain/records.ts';
 import { writeMinute } from '../../domain/timestamp.ts';
 import { describePromotion } from './explain.ts';
 import type { Failover } from './failovers.ts';
-import { hasProvedGap } from './losses.ts';
 import { possibleGaps, unknownSlots } from './unverified.ts';
 import { duration, listed } from '../words/said.ts';
 
@@ -29,7 +29,7 @@ const causeWords: Readonly<Record<ChangeCause, string>> = {
 
 /** `took over from node1`, to follow the leader's name. */
 export function changeText({ isPromotion, leader, former, cause, slots }: Failover): string {
-  if (!isPromotion) return hasProvedGap(slots?.gaps ?? []) ? 'recorded lost changes' : 'recorded a reused slot name';
+  if (!isPromotion) return slots?.gaps.some(isProved) === true ? 'recorded lost changes' : 'recorded a possible gap';
   if (cause === 'upgrade') return 'was upgraded';
   return former === null || former === leader ? 'took over' : `took over from ${former}`;
 }
@@ -69,10 +69,10 @@ export function effectsOf(entry: SlotHistoryEntry): readonly SlotEffect[] {
     to === null || to < from ? 'all changes since its last position' : sizeText(Number(to - from));
   const mayLack = new Set(possibleGaps(entry).map(({ slot }) => slot));
   const harmed = [
-    ...gaps.map(({ slot, from, to, why, isGuess }): SlotEffect => ({
-      slot,
-      effect: isGuess === true ? 'unknown' : 'gap',
-      text: `${isGuess === true ? 'may have missed' : 'lost'} ${sizeOf(from, to)}: ${why}`,
+    ...gaps.map((gap): SlotEffect => ({
+      slot: gap.slot,
+      effect: isProved(gap) ? 'gap' : 'unknown',
+      text: `${isProved(gap) ? 'lost' : 'may have missed'} ${sizeOf(gap.from, gap.to)}: ${gap.why}`,
     })),
     ...undone.map(({ slot, from, to }): SlotEffect => ({
       ...{ slot, effect: 'undone' },

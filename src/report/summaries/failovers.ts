@@ -1,7 +1,7 @@
+import { withEachLossOnce } from '../../cluster/each-loss-once.ts';
 import { clusterBeganAt } from '../../cluster/upgrades.ts';
 import type { ClusterKeys, HistoryEntry, SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { ChangeCause, Downtime, Tenure } from '../../domain/records.ts';
-import { withEachLossOnce } from './losses.ts';
 
 /** A change of the primary: why it happened, and what it did to clients and slots. */
 export interface Failover {

@@ -103,6 +103,7 @@ export function historyToJson(entries: readonly SlotHistoryEntry[]): readonly Js
       ...positionToJson(position),
     })),
     gaps: entry.gaps.map(gapToJson),
+    ...(entry.lossId === undefined ? {} : { loss_id: entry.lossId, acknowledged: entry.isAcknowledged === true }),
     ...(entry.drops === undefined ? {} : { drops: entry.drops.map(dropToJson) }),
     ...(entry.undone === undefined ? {} : { undone: entry.undone.map(undoneToJson) }),
     ...(entry.unverified === undefined ? {} : { unverified: unverifiedToJson(entry.unverified) }),
@@ -135,7 +136,7 @@ function undoneToJson({ slot, from, to }: Undone): JsonFields {
   return { slot, from: formatLsn(from), to: formatLsn(to), bytes: Number(to - from) };
 }
 
-function gapToJson({ slot, from, to, why, isGuess }: Gap): JsonFields {
+function gapToJson({ slot, from, to, why, isGuess, isUnproved }: Gap): JsonFields {
   return {
     slot,
     from: formatLsn(from),
@@ -143,5 +144,6 @@ function gapToJson({ slot, from, to, why, isGuess }: Gap): JsonFields {
     bytes: to === null || to < from ? null : Number(to - from),
     why,
     ...(isGuess === true ? { guess: true } : {}),
+    ...(isUnproved === true ? { unproved: true } : {}),
   };
 }

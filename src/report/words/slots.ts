@@ -54,12 +54,14 @@ function reasonOf({ code, reason = '' }: SaidVerdict): string {
   return withoutSubject.has(code) ? `it is ${reason}` : reason;
 }
 
-export function lossText({ slot, from, to, why, isGuess }: Gap): string {
+export function lossText({ slot, from, to, why, isGuess, isUnproved }: Gap): string {
   if (tableSyncSlotPattern.test(slot))
     return `The table synchronization slot ${slot} may no longer serve its subscription: ${why}`;
   const range = `from ${formatLsn(from)} ${to === null ? 'on' : `to ${formatLsn(to)}`}`;
   if (isGuess === true)
     return `A consumer of the slot ${slot} may have missed changes ${range}: ${why}. Hint: nothing is missing if it started afresh, or read that range from another slot; otherwise backfill the range`;
+  if (isUnproved === true)
+    return `The consumer of the slot ${slot} may have missed changes ${range}: ${why}. Hint: compare its data with the cluster, or take a new snapshot of its tables`;
   const first = to === null ? `if the slot is lost, first ${wordsOf(step.recreateSlot(slot))}; then ` : '';
   return `The consumer of the slot ${slot} has lost changes ${range}: ${why}. Hint: ${first}take a new snapshot of its tables, or backfill that range`;
 }

@@ -2,6 +2,7 @@ import { traitsOf } from '../../domain/action-table.ts';
 import { type Attempt, attemptKey } from '../../domain/action.ts';
 import { textOf, withFixAsText } from '../../domain/hints/hint.ts';
 import type { Leaving, ServerLeft } from '../../domain/lead.ts';
+import { isProved } from '../../domain/loss.ts';
 import type { ServerTrouble } from '../../domain/server.ts';
 import type { AgentEvent, EventKind, EventOf } from '../event/event.ts';
 import { settledMs } from '../event/loudness.ts';
@@ -97,7 +98,7 @@ const table: { readonly [K in EventKind]: WordsOf<K> } = {
 
   slot_verdict_changed: verdictWords,
   slot_lost: ({ gap, isEcho, isKnown }) =>
-    unless(isEcho, isKnown === true ? info(lossText(gap)) : (gap.isGuess === true ? warn : error)(lossText(gap))),
+    unless(isEcho, isKnown === true ? info(lossText(gap)) : (isProved(gap) ? error : warn)(lossText(gap))),
   site_taken_over: ({ site, isEcho }) => unless(isEcho, warn(formerSiteText(site))),
   slot_undone: ({ undone, isEcho }) => unless(isEcho, warn(undoneText(undone))),
   slots_copy_begun: copyBeginsWords,

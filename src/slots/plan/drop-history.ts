@@ -1,10 +1,9 @@
 import { grouped } from '../../base/grouped.ts';
-import { onceForEach, onceForEachPair } from '../../base/once.ts';
-import type { SlotHistoryEntry, StatusExtras } from '../../domain/cluster.ts';
+import { onceForEach, onceForEachPair, onceForInputs } from '../../base/once.ts';
+import type { SlotHistoryEntry, Status, StatusExtras } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
-import type { Gap } from '../../domain/slot.ts';
-import { findSlot, isTransient, isUnconfirmed, logicalSlots } from '../../turn/select.ts';
+import { findSlot, isUnconfirmed } from '../../turn/select.ts';
 import type { Memory, View } from '../../turn/view.ts';
 import { dropOfPublished, lastDropOf } from '../view/drop-records.ts';
 import { incarnationOf } from '../view/retirement.ts';
@@ -58,44 +57,42 @@ function isBusy(view: View, name: string): boolean {
   return view.running.has(`slot:${name}`) || isUnconfirmed(view, `slot:${name}`);
 }
 
-const absentFrom = onceForEachPair(({ logical }: StatusExtras, look: ServerLook) =>
-  [...logical].filter(([name]) => findSlot(look, name) === undefined),
+/**
+ * Whether the published slot is its consumer's to drop, and to create again under that name. Jobs do that all the time, and a new
+ * slot does not show that anybody needed the changes before it. A slot that is declared, lost, or from before a promotion is not.
+ */
+export function isWorkingSlot(
+  { timeline, declared = [], lost }: StatusExtras,
+  look: ServerLook,
+  name: string,
+): boolean {
+  return timeline === look.timeline && !declared.includes(name) && !lost.has(name);
+}
+
+/** The published slots that the primary no longer has, although another slot may have the name. */
+const goneSince = onceForInputs(
+  ({ slots, extras }: Status, firstPositions: Memory['firstPositions'], look: ServerLook): readonly SlotDrop[] => {
+    if (extras === null) return [];
+    return [...extras.logical].flatMap(([name, { incarnation }]): readonly SlotDrop[] => {
+      const slot = findSlot(look, name);
+      const from = slots.get(name) ?? null;
+      const first = firstPositions.get(name) ?? incarnation;
+      const isRecreated = first !== incarnation && from !== null && from < first;
+      const isReplaced = slot?.type !== 'logical' || slot.confirmedFlushLsn === null || isRecreated;
+      const isGone = slot === undefined || (isReplaced && isWorkingSlot(extras, look, name));
+      if (!isGone) return [];
+      const to = slot !== undefined && isRecreated ? first : look.currentLsn;
+      const why = 'it was dropped on the primary, not by slotkeeper';
+      return [{ slot: name, type: 'logical', state: 'vanished', incarnation, from, to, why }];
+    });
+  },
 );
 
 /** The missing records of followed slots that somebody else has dropped. A declared slot is recorded as lost instead. */
 export const vanishedSlots = onceForEachPair((view: View, look: ServerLook): readonly SlotDrop[] => {
-  const before = view.memory.lastStatus;
-  if (look.role !== 'primary' || before?.extras == null) return [];
-  return absentFrom(before.extras, look)
-    .filter(([name]) => dropOfPublished(view.memory, name) === undefined)
-    .filter(([name]) => !wantedLost(view, look).has(name))
-    .map(([slot, { incarnation }]) => ({
-      slot,
-      type: 'logical',
-      state: 'vanished',
-      incarnation,
-      from: before.slots.get(slot) ?? null,
-      to: look.currentLsn,
-      why: 'it was dropped on the primary, not by slotkeeper',
-    }));
+  const { lastStatus, firstPositions } = view.memory;
+  if (look.role !== 'primary' || lastStatus === null) return [];
+  return goneSince(lastStatus, firstPositions, look)
+    .filter(({ slot }) => dropOfPublished(view.memory, slot) === undefined)
+    .filter(({ slot }) => !wantedLost(view, look).has(slot));
 });
-
-/** The missing gap records of slots that exist again after a recorded drop. A consumer that just continues skips everything in between. */
-export function gapsAfterDrops(memory: Memory, look: ServerLook): readonly Gap[] {
-  if (look.role !== 'primary') return [];
-  const open = new Map<string, SlotDrop>();
-  for (const { drops = [], gaps } of memory.lastSlotHistory) {
-    for (const drop of drops) if (drop.type === 'logical') open.set(drop.slot, drop);
-    for (const gap of gaps) if (gap.to !== null && gap.from === open.get(gap.slot)?.from) open.delete(gap.slot);
-  }
-  if (open.size === 0) return [];
-  return logicalSlots(look).flatMap((slot) => {
-    const from = open.get(slot.name)?.from ?? null;
-    if (from === null || slot.confirmedFlushLsn === null || isTransient(slot)) return [];
-    const to = incarnationOf(memory, slot);
-    if (to <= from || to === open.get(slot.name)?.incarnation) return [];
-    return [
-      { slot: slot.name, from, to, why: 'it was dropped, and later recreated under the same name', isGuess: true },
-    ];
-  });
-}

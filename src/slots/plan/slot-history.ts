@@ -1,10 +1,12 @@
 import { grouped } from '../../base/grouped.ts';
 import { onceForEach, onceForInputs } from '../../base/once.ts';
+import { withAcknowledgement, withLossId } from '../../cluster/losses.ts';
 import { ofPresentCluster } from '../../cluster/upgrades.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Unverified } from '../../domain/former-primary.ts';
+import { awaitsAcknowledgement } from '../../domain/loss.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import { sentenceOf } from '../../domain/reason.ts';
+import { codeOf, type ReasonCode, sentenceOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { type Gap, invalidationOf, type Undone } from '../../domain/slot.ts';
 import { beginningOf, findSlot, freshLook, lostFrom } from '../../turn/select.ts';
@@ -13,7 +15,7 @@ import type { Memory, Promotion, View } from '../../turn/view.ts';
 import { isSound } from '../view/evidence.ts';
 import { passingOf, readBeyond } from '../view/positions.ts';
 import { arrivalGaps, withArrivals, writableAt } from './arrival-gaps.ts';
-import { gapsAfterDrops, historyWithDrops, vanishedSlots } from './drop-history.ts';
+import { historyWithDrops, isWorkingSlot, vanishedSlots } from './drop-history.ts';
 import { publicationGaps } from './publication-problems.ts';
 import { wantedLost } from './status.ts';
 import { tableSyncGaps } from './table-sync-status.ts';
@@ -32,7 +34,8 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
   const ofOtherSite = otherSitePromotion(view);
   if (ofOtherSite !== null) return [...recorded, ofOtherSite];
   const unseen = unseenPromotion(view, look);
-  const amended = recorded.map((entry) => withReports(view, withArrivals(view, look, entry)));
+  const acknowledged = withAcknowledgement(recorded, view.consul.keys);
+  const amended = acknowledged.map((entry) => withReports(view, withArrivals(view, look, entry)));
   const undone = promotion === null ? [] : undoneBy(view, look, promotion);
   if (undone === null) return null;
   const gaps = [
@@ -40,14 +43,16 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     ...lostGaps(view, look),
     ...tableSyncGaps(view, look),
     ...remadeGaps(view.memory, look),
-    ...gapsAfterDrops(view.memory, look),
     ...skippedGaps(view, look),
     ...arrivalGaps(view, look),
     ...windowGaps(view, look),
     ...publicationGaps(look),
   ];
   const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
-  const isStale = isOutdated(view, 'slotHistory') || amended.some((entry, index) => entry !== recorded[index]);
+  // An empty Consul must not end the report of a loss.
+  const isForgotten = view.consul.keys?.slotHistory === null && recorded.some(awaitsAcknowledgement);
+  const isStale =
+    isOutdated(view, 'slotHistory') || isForgotten || amended.some((entry, index) => entry !== recorded[index]);
   if (promotion === null && unseen === null && fresh.length === 0)
     return historyWithDrops(view, look) ?? (isStale ? amended : null);
   const entry: SlotHistoryEntry = {
@@ -62,8 +67,16 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
       ? unseen
       : { ...unverifiedAt(view, look, promotion), ...writableAt(view, look, promotion.before.reached) }),
   };
-  return [...recorded, entry];
+  return [...recorded, withLossId(recorded, entry, view.nowWallMs)];
 }
+
+/** The reasons that show a fault of the copy. Most others say only that evidence for it is missing. */
+const ofFaultyCopies: ReadonlySet<string | null> = new Set<ReasonCode>([
+  'drill_failed',
+  'other_slot',
+  'two_phase_at_differs',
+  'wal_missing',
+]);
 
 /**
  * The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. A sound copy
@@ -89,11 +102,13 @@ function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, prom
       const to = local.type === 'logical' ? local.confirmedFlushLsn : null;
       gaps.push({ slot, from, to, why: `it was ahead of the consumer: ${sentenceOf(judged.reason)}` });
     } else if (judged !== undefined && judged.kind !== 'ready' && !isSound(judged)) {
+      const isFaulty = judged.kind === 'lost' || here === null || ofFaultyCopies.has(codeOf(judged.reason));
       gaps.push({
         slot,
         from,
         to: null,
         why: `it had not been verified as usable when its server was promoted: ${sentenceOf(judged.reason)}`,
+        ...(isFaulty ? {} : { isUnproved: true }),
       });
     }
   }
@@ -156,11 +171,9 @@ const remadeSince = onceForInputs(
       if (known === undefined || known === first || findSlot(look, slot) === undefined) continue;
       const from = before?.extras?.lost.get(slot)?.from ?? before?.slots.get(slot);
       if (from === undefined || from >= first) continue;
-      // A consumer may replace its own working slot on purpose, but not one that is declared, lost, or from before a promotion.
-      const { timeline, declared = [], lost } = before?.extras ?? {};
-      const isGuess = timeline === look.timeline && !declared.includes(slot) && lost?.has(slot) === false;
-      const why = 'it was dropped and recreated on the primary';
-      gaps.push({ slot, from, to: first, why, ...(isGuess ? { isGuess } : {}) });
+      // That is recorded as a drop.
+      if (before?.extras != null && isWorkingSlot(before.extras, look, slot)) continue;
+      gaps.push({ slot, from, to: first, why: 'it was dropped and recreated on the primary' });
     }
     return gaps;
   },

@@ -226,8 +226,8 @@ function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> 
     const why = isToldOfRemote(view, look) ? remoteLacks : lossOf(look, name, isSameServer);
     // A slot dropped on the remote primary counts as dropped on purpose, although its copy is still here.
     if (isToldOfRemote(view, look) && isSameServer && !isDeclared(name)) continue;
-    // If a slot of that name is being created again, somebody still wants it.
-    if (isSameServer && look.role === 'primary' && !isDeclared(name) && findSlot(look, name) === undefined) continue;
+    // A slot that is being created under that name is another one.
+    if (isSameServer && look.role === 'primary' && !isDeclared(name) && why === dropped) continue;
     lost.set(name, { from: isSameServer ? from : lostFrom(from, beginning), why, atWallMs: view.nowWallMs });
   }
   for (const [name, position] of before.extras?.unprotected ?? []) {

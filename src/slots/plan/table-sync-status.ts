@@ -93,12 +93,21 @@ export function tableSyncGaps(view: View, look: ServerLook): readonly Gap[] {
     promotion !== null && lastStatus?.extras?.timeline === promotion.before.timeline ? lastStatus.extras : null;
   return [...wantedTableSyncs(view, look)].flatMap(([slot, sync]): readonly Gap[] => {
     const why = lossOfTableSync(sync);
+    const doubt = sync.stage === 'interrupted' ? ({ isUnproved: true } as const) : {};
     if (why !== null)
-      return [{ slot, from: sync.position, to: null, why: `${why}; see slotkeeper explain table_sync_lost` }];
+      return [{ slot, from: sync.position, to: null, why: `${why}; see slotkeeper explain table_sync_lost`, ...doubt }];
     const was = former?.tableSyncs?.get(slot);
     const isInherited = was !== undefined && lossOfTableSync(was) === null && !view.memory.firstPositions.has(slot);
     if (!isInherited || sync.stage === 'copying' || wasReadyAtPromotion(view, slot)) return [];
     const from = lostFrom(was.position, beginningOf(view.local, look));
-    return [{ slot, from, to: null, why: 'it had not been verified as usable when its server was promoted' }];
+    return [
+      {
+        slot,
+        from,
+        to: null,
+        why: 'it had not been verified as usable when its server was promoted',
+        isUnproved: true,
+      },
+    ];
   });
 }

@@ -22,9 +22,10 @@ export function windowGaps(view: View, look: ServerLook): readonly Gap[] {
   return windows.flatMap(({ from, beyond: to, slots, commits }) => {
     if (commits === undefined || commits === 'none') return [];
     const promoted = new Set(slots);
+    const doubt = commits === 'unknown' ? ({ isUnproved: true } as const) : {};
     return followedOnPrimary(view, look)
       .filter(({ name }) => promoted.has(name))
-      .map(({ name: slot }) => ({ slot, from, to, why: reasons[commits] }));
+      .map(({ name: slot }) => ({ slot, from, to, why: reasons[commits], ...doubt }));
   });
 }
 

@@ -116,6 +116,7 @@ describe('hints that start, stop, promote or rebuild a server, with ha: observe'
     await followHint(cluster(), { steps: ['rebuildStandby'], at: 'node2', subject: 'system_identifier' });
     // A dump has no slots.
     await typeOn(cluster().sandbox, node1(), 'slotkeeper recreate-slot orders');
+    await followHint(cluster(), { steps: ['acknowledgeLoss'], at: 'node1', subject: 'loss' });
     await untilProtected(cluster(), 'node1', 'node2');
   });
 

@@ -67,6 +67,7 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/^slotkeeper restore-slots /, 'there is no restored backup: restore-slots.test.ts'],
   [/^slotkeeper drill\b/, 'commands are typed on the primary: suites/drill'],
   [/^slotkeeper recreate-slot\b/, 'no slot is lost here: lost-changes.test.ts'],
+  [/acknowledged?[-_]loss /, 'no gap is recorded here: lost-changes.test.ts'],
   [/^slotkeeper remove /, 'agents run here: flush-remove.test.ts'],
   [/^slotkeeper promote(?: |$)/, 'the primary stays up: promote.test.ts'],
   [/^slotkeeper agent <file>/, 'the unit runs it; managed.test.ts leads a cluster by that option'],

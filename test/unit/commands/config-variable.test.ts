@@ -39,6 +39,7 @@ const required: Readonly<Record<string, readonly string[]>> = {
   upgrade: ['--to', '18'],
   'forget-member': ['node1'],
   subscriptions: ['host=/nonexistent'],
+  'acknowledge-loss': ['1'],
   'recreate-slot': ['orders'],
   query: ['-c', 'select 1'],
   connect: ['--listen', '127.0.0.1:6432'],

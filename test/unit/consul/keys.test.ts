@@ -27,6 +27,7 @@ test("the names are Patroni's, and ours beside them", () => {
     roster: 'service/main/roster',
     leaderHistory: 'service/main/leader_history',
     removals: 'service/main/slotkeeper/removals',
+    acknowledgedLoss: 'service/main/slotkeeper/acknowledged_loss',
     slotRequests: 'service/main/slotkeeper/slot_requests',
     lease: 'service/main/slotkeeper/lease',
     beat: 'service/main/slotkeeper/beat',

@@ -229,15 +229,13 @@ describe('the record of a drop', () => {
     expect(kindsOf(seen({ slots: [] }))).not.toContain('publish_status');
   });
 
-  test('gives a later slot of that name one gap record', () => {
+  test('gives a later slot of that name no gap', () => {
     const back = {
       config: aConfig(),
       slots: [aLogicalSlot({ confirmedFlushLsn: 0x4800n })],
       extras: { logical: reports(['orders', aLogicalReport({ incarnation: 0x4800n })]) },
     };
-    const history = wantedSlotHistory(seen({ ...back, keys: { slotHistory: aKey([entry('dropped')]) } }));
-    expect(history?.at(-1)?.gaps).toMatchObject([{ slot: 'orders', from: 0x3000n, to: 0x4800n }]);
-    expect(wantedSlotHistory(seen({ ...back, keys: { slotHistory: aKey(history) } }))).toBeNull();
+    expect(wantedSlotHistory(seen({ ...back, keys: { slotHistory: aKey([entry('dropped')]) } }))).toBeNull();
   });
 
   test('does not displace the records of promotions', () => {

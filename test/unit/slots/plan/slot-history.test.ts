@@ -90,8 +90,10 @@ describe('the record of a promotion', () => {
         from: 0x3000n,
         to: null,
         why: 'it had not been verified as usable when its server was promoted: no snapshot',
+        isUnproved: true,
       },
     ]);
+    expect(entry?.lossId).toBeDefined();
   });
 
   test('what a consumer read of the old timeline after the two had parted is no part of the new one', () => {
@@ -218,28 +220,28 @@ describe('a slot that was made anew on the primary', () => {
   const again = look({ slots: [aPhysicalSlot(), aLogicalSlot({ confirmedFlushLsn: 0x4800n, restartLsn: 0x4700n })] });
   const building = look({ slots: [aPhysicalSlot(), aLogicalSlot({ confirmedFlushLsn: null, active: true })] });
   const loss = { slot: 'orders', from: 0x3000n, to: 0x4800n, why: 'it was dropped and recreated on the primary' };
-  const gap = { ...loss, isGuess: true };
+  const drop = { gaps: [], drops: [{ slot: 'orders', state: 'vanished', from: 0x3000n, to: 0x4800n }] };
   const recorded = (view: View): View => {
     const keys = { ...view.consul.keys!, index: 130, slotHistory: aKey(wantedSlotHistory(view)) };
     return after(view, [{ kind: 'keys', keys }]);
   };
 
-  test('leaves a gap from the last position to the first new one', () => {
-    expect(lastOf(wantedSlotHistory(after(leader(), [gone, again])))?.gaps).toEqual([gap]);
+  test('is recorded as a drop, not as a gap', () => {
+    expect(lastOf(wantedSlotHistory(after(leader(), [gone, again])))).toMatchObject(drop);
   });
 
   test.for([
     ['declared', { declared: ['orders'] }],
     ['lost', { lost: new Map([['orders', { from: 0x3000n, why: 'it was invalidated', atWallMs: 0 }]]) }],
-  ] as const)('is no guess if the slot was %s', ([, more]) => {
+  ] as const)('leaves a gap from the last position to the first new one if the slot was %s', ([, more]) => {
     const view = after(leader(), [gone, again]);
     const status = view.memory.lastStatus!;
     const lastStatus = { ...status, extras: { ...status.extras!, ...more } };
     expect(lastOf(wantedSlotHistory({ ...view, memory: { ...view.memory, lastStatus } }))?.gaps).toEqual([loss]);
   });
 
-  test('leaves a gap also when making it takes longer than a look', () => {
-    expect(lastOf(wantedSlotHistory(after(leader(), [gone, building, building, again])))?.gaps).toEqual([gap]);
+  test('is recorded also when making it takes longer than a look', () => {
+    expect(lastOf(wantedSlotHistory(after(leader(), [gone, building, building, again])))).toMatchObject(drop);
   });
 
   const otherSlots = [
@@ -249,7 +251,7 @@ describe('a slot that was made anew on the primary', () => {
   const other = look({ slots: otherSlots });
 
   test('is recognised by what it is, not by its name: between two looks, and while the agent was down', () => {
-    expect(lastOf(wantedSlotHistory(after(leader(), [other])))?.gaps).toEqual([gap]);
+    expect(lastOf(wantedSlotHistory(after(leader(), [other])))).toMatchObject(drop);
     const remembered = aLedger('alpha');
     const orders = { ...remembered.slots.get('orders')!, identity: 'orders#1' };
     const started = aView('alpha', { config: aConfig(), ledger: null, savedLedger: null });
@@ -259,7 +261,7 @@ describe('a slot that was made anew on the primary', () => {
       { kind: 'ledger', ledger: { ...remembered, slots: new Map([['orders', orders]]) } },
     ]);
     const view = after(informed, [other]);
-    for (const each of [informed, view]) expect(lastOf(wantedSlotHistory(each))?.gaps).toEqual([gap]);
+    for (const each of [informed, view]) expect(lastOf(wantedSlotHistory(each))).toMatchObject(drop);
     // Until the cluster has been told, the agent's next run must be able to tell as well.
     expect(view.ledger?.slots.get('orders')?.identity).toBe('orders#1');
     const { status } = actionsOf(recorded(view), 'publish_status')[0]!;

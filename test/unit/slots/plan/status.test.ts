@@ -157,10 +157,10 @@ describe('which slots are lost', () => {
     expect(lostIn(of(1))).toEqual({});
   });
 
-  test('one that is not declared, too, while another is being made under its name', () => {
+  test('not an undeclared one, while another is being created under its name', () => {
     const slots = [aPhysicalSlot(), aLogicalSlot({ confirmedFlushLsn: null, active: true })];
     const config = aConfig({ slots: new Map() }, filter);
-    expect(lostIn(withLook('alpha', { slots }, { config }))).toMatchObject({ orders: { from: 0x3000n } });
+    expect(lostIn(withLook('alpha', { slots }, { config }))).toEqual({});
   });
 
   test('one that is being made again is lost until it has a position', () => {

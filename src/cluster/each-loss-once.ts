@@ -1,6 +1,7 @@
-import type { SlotHistoryEntry } from '../../domain/cluster.ts';
-import { minLsn } from '../../domain/lsn.ts';
-import type { Gap } from '../../domain/slot.ts';
+import type { SlotHistoryEntry } from '../domain/cluster.ts';
+import { isProved } from '../domain/loss.ts';
+import { minLsn } from '../domain/lsn.ts';
+import type { Gap } from '../domain/slot.ts';
 
 /** A gap, and the entry that first recorded it. */
 interface Loss {
@@ -29,6 +30,8 @@ export function withEachLossOnce(entries: readonly SlotHistoryEntry[]): readonly
 
 function isSameLoss({ gap: first, entry }: Loss, { gap: next, entry: later }: Loss): boolean {
   if (first.to !== null) return false;
+  // Proof of what was only possible is news.
+  if (later !== entry && isProved(next) && !isProved(first)) return false;
   const isSameStart = next.from === first.from;
   if (next.to === null)
     return isSameStart || later === entry || (later.timeline === entry.timeline && next.from < first.from);
@@ -41,12 +44,8 @@ function isSameLoss({ gap: first, entry }: Loss, { gap: next, entry: later }: Lo
 
 function merged(first: Gap, next: Gap): Gap {
   const why = first.why.includes(next.why) ? first.why : `${first.why}; ${next.why}`;
-  return { slot: first.slot, from: minLsn(first.from, next.from), to: next.to, why };
-}
-
-/** Whether a consumer is known to have lost changes. */
-export function hasProvedGap(gaps: readonly Gap[]): boolean {
-  return gaps.some(({ isGuess }) => isGuess !== true);
+  const doubt = isProved(first) || isProved(next) ? {} : ({ isUnproved: true } as const);
+  return { slot: first.slot, from: minLsn(first.from, next.from), to: next.to, why, ...doubt };
 }
 
 function hasOnlyGaps({ slots, gaps, drops, undone, unverified, writableFrom, formerSite }: SlotHistoryEntry): boolean {
