@@ -53,6 +53,8 @@ export interface FailsafeMemory {
   readonly acceptance: Acceptance | null;
   /** How far consumers of a leader without Consul may have read, by its own requests; null = none said so. */
   readonly ceiling: Lsn | null;
+  /** The leader that said so. */
+  readonly ceilingOf: string | null;
   /** When this run of the agent began. What an earlier run has agreed to is not known. */
   readonly startedAtMs: number;
 }

@@ -107,13 +107,6 @@ describe('the promises of a round', () => {
     expect(withGaps('power-off')).toEqual(['reinit', 'reinit-from-backup', 'replace-host']);
   });
 
-  test('only the death of a candidate excuses a gap that is recorded as a precaution', () => {
-    const excusing = disasterNames.filter(
-      (name) => promisesWith({ disaster: { name, stopOrder: [], bootOrder: [], step: 'promoted' } }).endsBarrier,
-    );
-    expect(excusing).toEqual(['candidate-dies']);
-  });
-
   test('only the time of the failover grows with ttl', () => {
     expect([30, 60].map((ttl) => promisesWith({ fault: 'isolate' }, ttl).budgetSeconds)).toEqual([67, 102]);
   });

@@ -29,6 +29,7 @@ export function noFailsafe(nowMs: number): FailsafeMemory {
     attempted: new Map(),
     acceptance: null,
     ceiling: null,
+    ceilingOf: null,
     startedAtMs: nowMs,
   };
 }
@@ -154,9 +155,11 @@ export function failsafeAfterRequest(view: View, request: AgentRequest): Failsaf
   );
   const { call } = request;
   const believed = believedPositions(view, call, failsafe.acceptance);
+  const ceiling = believedCeiling(view, call.ceiling);
   return {
     ...failsafe,
-    ceiling: believedCeiling(view, call.ceiling),
+    ceiling,
+    ceilingOf: ceiling === failsafe.ceiling ? failsafe.ceilingOf : call.leader,
     acceptance: { call, believed, untilMs },
   };
 }

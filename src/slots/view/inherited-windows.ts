@@ -1,10 +1,11 @@
 import { ofPresentCluster } from '../../cluster/upgrades.ts';
+import type { Status } from '../../domain/cluster.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { SkipWindow } from '../../domain/wal-skip.ts';
 import type { View } from '../../turn/view.ts';
-import { readOfLeader } from './positions.ts';
-import { presentSuccession, readBefore, successionAt } from './successors.ts';
+import { furthestRead, readOfLeader } from './positions.ts';
+import { mayHaveBegun, presentSuccession, readBefore, type Succession, successionAt } from './successors.ts';
 
 /** The window of an earlier promotion in this server's history, whose leader recorded nothing about it. */
 export interface InheritedWindow extends Pick<SkipWindow, 'from' | 'beyond' | 'slots'> {
@@ -24,8 +25,7 @@ export function inheritedWindows(view: View, look: ServerLook): readonly Inherit
   const { lastStatus: status, lastSlotHistory, positions } = view.memory;
   if (look.role !== 'primary' || status?.extras == null || look.timeline <= status.extras.timeline + 1) return [];
   const { timeline: published, logical, remote } = status.extras;
-  const read = readOfLeader(view, status);
-  if (read === null) return [];
+  if (readOfLeader(view, status) === null) return [];
   const { history } = view.local;
   if (history?.timeline !== look.timeline) return view.reported.has('timeline_history_unreadable') ? [] : null;
   const { earlier } = presentSuccession(view, status);
@@ -34,14 +34,29 @@ export function inheritedWindows(view: View, look: ServerLook): readonly Inherit
     const branch = switches[index - 1];
     if (branch === undefined || timeline <= published) return [];
     if (recorded.some((entry) => entry.timeline === timeline && entry.writableFrom !== undefined)) return [];
-    // No record says which successor began which timeline. The latest possible one has the widest window.
-    const succession = successionAt(earlier, earlier.length - (switches.length - index));
+    // A successor can fail before it lists its timeline. The latest possible one has the widest window.
+    const latest = earlier.length - (switches.length - index);
+    const possible = earlier.findLastIndex((_, at) => at <= latest && mayHaveBegun(earlier, at, timeline, published));
+    const succession = successionAt(earlier, possible < 0 ? latest : possible);
     const isAnnounced = succession.own !== undefined;
     // The other site checks its own promotions.
     if (remote !== undefined && !isAnnounced) return [];
-    const [from, beyond] = [branch.lsn, readBefore(status, read, succession, branch)];
+    const from = branch.lsn;
+    const beyond = readBefore(status, readUntil(view, status, succession), succession, branch);
     const to = minLsn(beyond, end);
     const commits = positions.checked.find((range) => range.from === from && range.to === to)?.commits;
     return from < to ? [{ from, to, beyond, slots: [...logical.keys()], isAnnounced, commits }] : [];
   });
+}
+
+/**
+ * How far consumers may have read before that promotion. A ceiling from failsafe mode does not count if the successor itself gave
+ * it, or if the leader has published its final position since. The successor then had no reason to skip that far.
+ */
+function readUntil(view: View, status: Status, { earlier, own }: Succession): Lsn {
+  const { ceilingOf } = view.memory.lead.failsafe;
+  const isFinal = (status.extras?.ceiling ?? Infinity) <= status.optime;
+  const isOfEarlier = earlier.some(({ member }) => member === ceilingOf);
+  const counts = isOfEarlier || (!isFinal && ceilingOf !== own?.member);
+  return (counts ? readOfLeader(view, status) : furthestRead(status)) ?? 0n;
 }

@@ -15,6 +15,8 @@ export interface Successor {
   readonly member: string;
   /** From the key `terms`; absent = `slotkeeper promote` announced it. */
   readonly term?: number;
+  /** The timeline that its term lists; absent = none. */
+  readonly timeline?: number;
   /** The position that it announced to skip to. */
   readonly beyond?: Lsn;
 }
@@ -34,7 +36,29 @@ export function successorsOf({ consul: { keys } }: View, { extras }: Status): re
   const isOfLost = keys?.status == null && keys?.terms?.value?.every(({ term }) => term !== extras?.term) === true;
   const since = isOfLost && extras !== null ? 0 : (extras?.term ?? keys?.status?.modifyIndex ?? Infinity);
   const terms = (keys?.terms?.value ?? []).filter(({ term }) => term > since);
-  return [...(extras?.successors ?? []), ...terms.map(({ leader, term }) => ({ member: leader, term }))];
+  const elected = terms.map(({ leader: member, term, timeline }): Successor => ({
+    member,
+    term,
+    ...(timeline === null ? {} : { timeline }),
+  }));
+  return [...(extras?.successors ?? []), ...elected];
+}
+
+/**
+ * Whether the successor at this index can have begun the timeline. `published`: that of the last `status`. An elected member leaves
+ * a number free for each earlier term without a timeline (L7), so a low number rules out the later successors.
+ */
+export function mayHaveBegun(
+  successors: readonly Successor[],
+  index: number,
+  timeline: number,
+  published: number,
+): boolean {
+  const own = successors[index];
+  if (own?.term === undefined) return true;
+  if (own.timeline !== undefined) return own.timeline === timeline;
+  const unlisted = successors.slice(0, index).filter((each) => each.term !== undefined && each.timeline === undefined);
+  return timeline > published + unlisted.length;
 }
 
 /** The promotion at this index of `successors`, or the next one. */

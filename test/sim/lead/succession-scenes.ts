@@ -1,5 +1,5 @@
 import { decodeSlotHistory } from '../../../src/consul/codec/history.ts';
-import { encodeFailover } from '../../../src/consul/codec/lead.ts';
+import { decodeTerms, encodeFailover } from '../../../src/consul/codec/lead.ts';
 import type { SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import type { Lsn } from '../../../src/domain/lsn.ts';
 import { simKeys } from '../sim-agent.ts';
@@ -80,6 +80,31 @@ function loseOnceFollowed(world: LeadWorld, successor: LeadMember): void {
   );
 }
 
+/** The successor publishes nothing, and is lost once the third member has its first commit. */
+function loseAfterCommit(world: LeadWorld, successor: LeadMember): void {
+  successor.consulLink.mode = 'black_hole';
+  const { host } = successor;
+  once(
+    world,
+    () => host.isWritable && host.server.branch.records.some(({ kind }) => kind === 'commit'),
+    () => loseOnceFollowed(world, successor),
+  );
+}
+
+/** The member that is elected after this one loses its session once its term is listed. */
+function endNextTerm(world: LeadWorld, successor: LeadMember): void {
+  const elected = (): LeadMember | undefined => {
+    const terms = decodeTerms(world.consul.state.keys.get(simKeys.terms)?.value ?? '[]', () => undefined);
+    return othersThan(world, successor).find(({ name }) => name === terms?.at(-1)?.leader);
+  };
+  once(
+    world,
+    () => elected() !== undefined,
+    () => endSessions(world, elected()!),
+    1,
+  );
+}
+
 /** A commit that the cluster kept, and that the consumer skipped, is within a recorded gap. */
 function earlyCommitScene(): LeadScene {
   const early = new WeakMap<LeadWorld, { readonly branch: Branch; readonly at: Lsn }>();
@@ -140,16 +165,21 @@ export const successionScenes = {
   /** The barrier held, and the third member has the commits that followed it. */
   successorLostAfterSkip: scene((world, leader) => {
     remove(world, leader);
-    duringPromotion(world, (successor) => {
-      successor.consulLink.mode = 'black_hole';
-      const { host } = successor;
-      once(
-        world,
-        () => host.isWritable && host.server.branch.records.some(({ kind }) => kind === 'commit'),
-        () => loseOnceFollowed(world, successor),
-      );
-    });
+    duringPromotion(world, (successor) => loseAfterCommit(world, successor));
   }, withoutGap),
+
+  /** No skip was needed, so the successor's first commits lie directly after the branch point. The next term is in vain. */
+  successorLostAfterSwitchover: {
+    ...scene((world, leader) => {
+      const request = { leader: leader.name, candidate: null, scheduledAt: null, force: false };
+      world.putByHand(simKeys.failover, encodeFailover(request));
+      duringPromotion(world, (successor) => {
+        loseAfterCommit(world, successor);
+        endNextTerm(world, successor);
+      });
+    }, withoutGap),
+    lastsMs: 100_000,
+  },
 
   successorAgentDiesBehindBarrier: earlyCommitScene(),
 } as const satisfies Record<string, LeadScene>;

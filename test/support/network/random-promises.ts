@@ -22,9 +22,9 @@ export function promisesOf(
 ): Promises {
   const { fault, action, actionOn, segments, disaster } = round;
   if (disaster !== undefined) {
-    const endsBarrier = disaster.name === 'candidate-dies';
-    const losesRows = endsBarrier || disaster.name === 'leader-lost-with-consul' ? 'if_asynchronous' : undefined;
-    return { budgetSeconds: disasterSeconds + 2 * round.seconds, losesRows, gapsIn: [], endsBarrier, watchSeconds: 4 };
+    const losesPrimary = disaster.name === 'candidate-dies' || disaster.name === 'leader-lost-with-consul';
+    const losesRows = losesPrimary ? 'if_asynchronous' : undefined;
+    return { budgetSeconds: disasterSeconds + 2 * round.seconds, losesRows, gapsIn: [], watchSeconds: 4 };
   }
   const hasFault = fault !== 'none' && fault !== 'subscriber-off';
   const endsHost = ['reboot', 'pause-reboot', 'replace-host', 'return-host'].includes(action);
@@ -58,7 +58,7 @@ export function promisesOf(
 }
 
 export function describePromises(promises: Promises): string {
-  const { budgetSeconds, synchronousBudgetSeconds, keepsPrimary, losesRows, gapsIn = [], endsBarrier } = promises;
+  const { budgetSeconds, synchronousBudgetSeconds, keepsPrimary, losesRows, gapsIn = [] } = promises;
   const losses = {
     never: 'no acknowledged row is lost',
     if_asynchronous: 'only an asynchronous failover may lose the unreplicated tail',
@@ -68,7 +68,7 @@ export function describePromises(promises: Promises): string {
   return [
     ...(keepsPrimary ? ['the primary keeps running'] : []),
     losses[losesRows ?? 'never'],
-    gapsIn.length === 0 ? `no slot has a gap${endsBarrier ? ', except as a precaution' : ''}` : 'gaps are recorded',
+    gapsIn.length === 0 ? 'no slot has a gap' : 'gaps are recorded',
     `at most ${budgetSeconds} s without writes${ifSynchronous}`,
   ].join(', ');
 }

@@ -39,8 +39,6 @@ export interface Scenario {
   readonly losesRows?: 'if_asynchronous' | 'always' | undefined;
   /** The slots that may get a recorded gap; none by default. */
   readonly gapsIn?: readonly string[];
-  /** A successor may fail before it has published its promotion. Its commits are then recorded as a gap. */
-  readonly endsBarrier?: boolean;
   /** For how long the cluster must be healthy afterwards; 2 by default. */
   readonly watchSeconds?: number;
   readonly play: (trial: Trial) => Promise<void>;
@@ -95,7 +93,6 @@ export async function runTrial(lab: Lab, name: string, scenario: Scenario, slack
     takeoverSlackMs: slackSeconds * 1_000,
     lostRows: mayLose ? Infinity : 0,
     gapsIn: scenario.gapsIn ?? [],
-    endsBarrier: scenario.endsBarrier ?? false,
   };
   let evidence: Evidence = { runs, tables, writes: [period] };
   const readHistory = async (): Promise<boolean> => {

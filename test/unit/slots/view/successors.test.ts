@@ -139,8 +139,47 @@ describe('the window of a successor that has recorded nothing', () => {
     expect(kindsOf(recorded)).toContain('publish_status');
   });
 
+  const final = aStatusWith({ ceiling: 0x5000n });
+
+  /** `gamma` began timeline 2 after a switchover. These members were elected from then on. */
+  function afterSwitchover(...elected: readonly string[]): View {
+    const { local } = leading([]);
+    const view = withKeys('alpha', { status: aKey(final), ...ledBy('gamma', ...elected, 'alpha') });
+    return { ...view, local, memory: { ...view.memory, lastStatus: final } };
+  }
+
+  test('is empty after a switchover, also if a member was elected in vain before this one', () => {
+    expect(actionsOf(afterSwitchover(), 'check_window')).toEqual([]);
+    expect(actionsOf(afterSwitchover('beta'), 'check_window')).toEqual([]);
+  });
+
+  test('is that of the later successor, if the number of the timeline allows that', () => {
+    const view = afterSwitchover('beta');
+    const switches = [
+      { timeline: 1, lsn: range.from, reason: '' },
+      { timeline: 3, lsn: range.to, reason: '' },
+    ];
+    const look = aPrimaryLook({ timeline: 4, currentLsn: 200n * mebibyte });
+    const later = { ...view, local: { ...view.local, look, history: { timeline: 4, switches } } };
+    expect(actionsOf(later, 'check_window')).toEqual([{ kind: 'check_window', range: { ...range, timeline: 4 } }]);
+  });
+
+  const told = (view: View, ceilingOf: string): View => {
+    const failsafe = { ...view.memory.lead.failsafe, ceiling: 100n * mebibyte, ceilingOf };
+    return { ...view, memory: { ...view.memory, lead: { ...view.memory.lead, failsafe } } };
+  };
+
+  test.for(['alpha', 'gamma'])('is empty after a switchover, whatever %s announced in failsafe mode', (leader) => {
+    expect(actionsOf(told(afterSwitchover(), leader), 'check_window')).toEqual([]);
+  });
+
+  test('reaches what the former leader announced in failsafe mode, but not what the successor did', () => {
+    expect(gapsOf(checked(told(leading(['gamma']), 'beta'), 'some'))).toMatchObject([{ to: 100n * mebibyte }]);
+    expect(gapsOf(checked(told(leading(['gamma']), 'gamma'), 'some'))).toMatchObject([{ to: ceilingAtRest }]);
+  });
+
   test('is a gap if it cannot be read, unless another tool promoted', () => {
-    expect(gapsOf(checked(leading(['gamma']), 'unknown'))).toMatchObject([{ slot: 'orders' }]);
+    expect(gapsOf(checked(leading(['gamma']), 'unknown'))).toMatchObject([{ slot: 'orders', isUnproved: true }]);
     expect(gapsOf(checked(leading([]), 'unknown'))).toEqual([]);
   });
 });
