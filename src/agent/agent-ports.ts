@@ -6,6 +6,7 @@ import type { ConfigDecoder } from '../domain/config.ts';
 import type { AgentRequest } from '../domain/request.ts';
 import type { Peers } from '../peer/port.ts';
 import type { Lifeline, ManagedServer } from '../postgres/managed-port.ts';
+import type { EvidencePort } from '../postgres/monitor-port.ts';
 import type { LocalServer } from '../postgres/port.ts';
 import type { Observation } from '../turn/observation.ts';
 import type { Self } from '../turn/view.ts';
@@ -17,6 +18,8 @@ import type { SessionTies } from './watch/session-spec.ts';
 export interface AgentPorts {
   readonly consul: ConsulPort;
   readonly server: LocalServer;
+  /** Absent = no other server is asked, and no stopped data is read. */
+  readonly evidence?: EvidencePort;
   /** These three are null if slotkeeper does not manage the server (`ha: observe`). */
   readonly managed: ManagedServer | null;
   readonly lifeline: (Lifeline & Partial<ClockWatcher>) | null;

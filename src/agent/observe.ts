@@ -27,6 +27,7 @@ import type { Turn } from './plan/plan.ts';
 import { watchClockJumps } from './watch/clock-jumps.ts';
 import { watchFailedHosts } from './watch/failed-hosts.ts';
 import { watchLocal } from './watch/local.ts';
+import { watchOtherServers } from './watch/other-servers.ts';
 import { watchPrefix } from './watch/prefix.ts';
 import { sessionSpec } from './watch/session-spec.ts';
 import { keepSession } from './watch/session.ts';
@@ -49,7 +50,7 @@ export function observe(
   ports: AgentPorts,
   { latest, turns$, news$, outcomes$, recovered$ }: Feedback,
 ): Observable<Observation> {
-  const { consul, server, managed, clock, random } = ports;
+  const { consul, server, managed, evidence, clock, random } = ports;
   const { self, keys } = settings;
   const views$ = turns$.pipe(map(({ view }) => view));
   return merge(
@@ -101,6 +102,7 @@ export function observe(
     watchLocal({
       server,
       managed,
+      evidence,
       clock,
       decodeConfig: settings.decodeConfig,
       declaredSlots: () => latest().config?.slots,
@@ -113,6 +115,7 @@ export function observe(
     self.ha === 'observe' && self.registerService
       ? watchFailedHosts(consul, (settings.service.monitoring ?? settings.service).name, clock)
       : NEVER,
+    evidence === undefined ? NEVER : watchOtherServers(views$, evidence, clock),
     watchClockJumps(ports.lifeline, clock),
     watchProgress(views$, managed, clock),
     watchWatchdog(ports.lifeline, () => usualLeaseMs(latest()) - fenceMarginMs + lifelineGraceMs, clock),

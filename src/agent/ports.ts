@@ -29,6 +29,9 @@ import { whyUnrestartable } from '../postgres/control/unrestartable.ts';
 import { type ServerUser, serverUserOf } from '../postgres/files/server-user.ts';
 import type { ManagedServer } from '../postgres/managed-port.ts';
 import type { ManagedServerSettings } from '../postgres/managed-settings.ts';
+import type { EvidencePort } from '../postgres/monitor-port.ts';
+import { askServer } from '../postgres/monitor/ask-server.ts';
+import { readStoppedData } from '../postgres/monitor/stopped-data.ts';
 import {
   type Credentials,
   defaultTimeouts,
@@ -54,6 +57,7 @@ const consulTimeoutMs = 10_000;
 
 export interface RealPorts extends AgentPorts {
   readonly consul: ConsulClient;
+  readonly evidence: EvidencePort;
   /** The credentials of the database roles and for other members. Those for Consul are in `consul`. */
   readonly credential: Credential;
   /** The agent's own role, with the secrets in use. */
@@ -135,6 +139,11 @@ export function openPorts(
               session,
             ),
           ),
+    evidence: {
+      askServer: (address, signal) =>
+        askServer({ ...address, database: postgresql.address.database }, superuser(), signal),
+      stoppedData: () => readStoppedData(postgresql.dataDir),
+    },
     lifeline: null,
     peers,
     requests$: NEVER,

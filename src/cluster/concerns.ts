@@ -1,6 +1,7 @@
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster.ts';
+import { hint } from '../domain/hints/hint.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { afterLoss } from '../domain/runbook/after-loss.ts';
@@ -10,6 +11,8 @@ import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { configIn } from './config.ts';
 import { endangeredConsumersIn } from './consumers.ts';
 import { failoverConcerns } from './failover-concerns.ts';
+import { rankingIn } from './known-servers.ts';
+import { lastCopiesOf, wayBackHint } from './last-copies.ts';
 import { lossConcerns } from './losses.ts';
 import { memberConcerns } from './member-concerns.ts';
 import { currentStatus, seesNoKeys } from './members.ts';
@@ -59,12 +62,23 @@ function unreadableKeys(keys: ClusterKeys): readonly Concern[] {
 }
 
 /** A loss stays true when the leader that recorded it is gone. */
-function lostSlots({ status }: ClusterKeys): readonly Concern[] {
-  return [...(status?.value?.extras?.lost ?? [])].map(([slot, { from, why }]) => {
-    const found = `${slot}: its consumer cannot get the changes since ${formatLsn(from)} (${why})`;
-    const fix = afterLoss(slot);
+function lostSlots(keys: ClusterKeys): readonly Concern[] {
+  return [...(keys.status?.value?.extras?.lost ?? [])].map(([slot, { from, why }]) => {
+    const holder = bestHolderOf(keys, slot);
+    const where = holder === null ? '' : ' from the primary';
+    const found = `${slot}: its consumer cannot get the changes since ${formatLsn(from)}${where} (${why})`;
+    const fix =
+      holder === null
+        ? afterLoss(slot)
+        : hint`${wayBackHint(keys, holder)}. Otherwise the copy is given up. ${afterLoss(slot)}`;
     return { ...ofCluster('lost slot', 'error', found, fix), code: 'changes_lost', names: [slot], isCritical: true };
   });
+}
+
+function bestHolderOf(keys: ClusterKeys, slot: string): string | null {
+  const holders = lastCopiesOf(keys, slot);
+  if (holders.length === 0) return null;
+  return rankingIn(keys).order.find(({ name, isSuperseded }) => holders.includes(name) && !isSuperseded)?.name ?? null;
 }
 
 function absentSlots(keys: ClusterKeys): readonly Concern[] {

@@ -31,10 +31,17 @@ export function favouredSites(keys: ClusterKeys): FavouredSites {
  * The order of candidates. The newest timeline and position come first: no slot, faster replay or site is worth a lost transaction
  * (L2). The name only breaks ties.
  */
-export function isBefore(a: Rival, b: Rival, { asked, home }: FavouredSites): boolean {
+export function isBefore(a: Rival, b: Rival, sites: FavouredSites): boolean {
   const more = compareData(a.bid, b.bid);
   if (more !== 0) return more > 0;
   if (a.bid.unreadySlots !== b.bid.unreadySlots) return a.bid.unreadySlots < b.bid.unreadySlots;
+  return isPreferred(a, b, sites);
+}
+
+type Equal = Pick<Rival, 'name' | 'site'> & { readonly bid: Pick<Bid, 'priority' | 'replay'> };
+
+/** The order of members that have the same data and slots. */
+export function isPreferred(a: Equal, b: Equal, { asked, home }: FavouredSites): boolean {
   const isCurrent = a.bid.replay === undefined;
   if (isCurrent !== (b.bid.replay === undefined)) return isCurrent;
   const isAsked = asked !== null && a.site === asked;

@@ -3,16 +3,16 @@ import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
-import { joined, textOf, type Advice } from '../domain/hints/hint.ts';
+import { textOf, type Advice } from '../domain/hints/hint.ts';
 import { step } from '../domain/hints/steps.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
-import { promotionHint } from './manual-promotion.ts';
 import { currentStatus } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
-import { fateOf, isHarmless, type Outlook, type SlotOutlook } from './outlook.ts';
+import type { Outlook } from './outlook.ts';
+import { fateOf, isHarmless, type SlotOutlook } from './slot-outlook.ts';
 import { isBesidePatroni } from './patroni-election.ts';
-import { rescueHint } from './rescue-words.ts';
+import { runsText } from './ranking-words.ts';
 import { missingMembersIn } from './roster.ts';
 import { hidesStream } from './silent-standbys.ts';
 
@@ -41,14 +41,7 @@ function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[]
     const concern = ofCluster('leader', 'error', found, 'restore its connection to Consul');
     return [{ ...concern, code: 'failsafe_agreed', isCritical: true }];
   }
-  if (leader === null) {
-    // Patroni has a lock of its own, which it keeps while it stops its primary.
-    const found = isBesidePatroni(keys)
-      ? 'no agent publishes the slots of a running primary'
-      : 'no member holds the leader lock';
-    const concern = ofCluster('leader', 'error', found, leaderFix(keys, outlook));
-    return [{ ...concern, code: 'no_leader', isCritical: true }];
-  }
+  if (leader === null) return [vacancyConcern(keys, outlook)];
   if (reason?.code === 'already_promoted') {
     const fix = `make sure that the server of ${inProse(leader)} is stopped`;
     return [{ ...ofCluster('leader', 'error', sentenceOf(reason), fix), code: reason.code, isCritical: true }];
@@ -57,19 +50,29 @@ function leaderConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[]
   return [{ ...ofCluster('status', 'error', `${leader} has not published its slots`), code: 'primary_status_unknown' }];
 }
 
-function leaderFix(keys: ClusterKeys, { promotes, successor, promotion, rescue, takesOverMs }: Outlook): Advice | null {
-  if (rescue !== undefined) return rescueHint(rescue);
-  if (promotes === 'slotkeeper' && successor === null) return fixInRunbook('no_leader', 'manage');
-  if (promotes === 'slotkeeper')
-    return `wait: ${inProse(successor ?? '')} ${takesOverMs === null ? 'is next' : 'is about to take over'}`;
-  const hasAgent = [...keys.members.values()].some(
-    ({ session, value }) => session !== null && value?.role === 'primary',
+function vacancyConcern(keys: ClusterKeys, outlook: Outlook): Concern {
+  const { vacancy } = outlook;
+  const fix = vacancy?.hint ?? electionFix(outlook);
+  const kept = vacancy?.answer.kind === 'keep' ? vacancy.answer.server : null;
+  // Clients can still write, and a failover would be as good as before.
+  if (kept?.role === 'primary' && !kept.hasAgent && isStreamedFrom(keys))
+    return { ...ofCluster('leader', 'warning', runsText(kept), fix), code: 'no_leader' };
+  // Patroni has a lock of its own, which it keeps while it stops its primary.
+  const found = isBesidePatroni(keys)
+    ? 'no agent publishes the slots of a running primary'
+    : 'no member holds the leader lock';
+  return { ...ofCluster('leader', 'error', found, fix), code: 'no_leader', isCritical: true };
+}
+
+function isStreamedFrom({ members }: ClusterKeys): boolean {
+  return [...members.values()].some(
+    ({ session, value }) => session !== null && value?.replicationState === 'streaming',
   );
-  const fixes = [
-    ...(hasAgent ? [] : ['if the primary is running, start its agent']),
-    ...(successor === null || promotion === undefined ? [] : [promotionHint(promotion, successor)]),
-  ];
-  return fixes.length === 0 ? "see the logs of the primary's server and agent" : joined(fixes, '; ');
+}
+
+function electionFix({ successor, takesOverMs }: Outlook): Advice | null {
+  if (successor === null) return fixInRunbook('no_leader', 'manage');
+  return `wait: ${inProse(successor)} ${takesOverMs === null ? 'is next' : 'is about to take over'}`;
 }
 
 /** A dead leader's key still says `running` until its lease is over. Its standbys notice it sooner. */

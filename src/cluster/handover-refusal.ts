@@ -4,6 +4,9 @@ import type { FailoverRequest } from '../domain/lead.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { needsSyncStandby, whyNot } from './candidates.ts';
 import { addresseesOf, occasionOf } from './handover.ts';
+import { rankingIn } from './known-servers.ts';
+import { runsText } from './ranking-words.ts';
+import { runningPrimaryOf } from './ranking.ts';
 import { isSyncStandby } from './sync.ts';
 
 export type HandoverKind = 'switchover' | 'failover';
@@ -27,6 +30,8 @@ export function impossibleBecause(
   if (scheduledAt !== null) return null;
   const impossible = `${occasion.kind} is not possible`;
   if (candidate !== null && candidate === leaderName(keys)) return `${impossible}: ${candidate} is already the leader`;
+  const running = leaderName(keys) === null ? runningPrimaryOf(rankingIn(keys).answer) : null;
+  if (running !== null && !running.hasAgent) return `${impossible}: ${runsText(running)}; start its agent, or stop it`;
   if (others.length === 0) {
     if (site !== undefined) return `${impossible}: no member at the site ${site} can take over`;
     return `${impossible}: ${onlySync ? 'can not find sync_standby' : 'cluster does not have members except leader'}`;

@@ -11,12 +11,12 @@ import { isExcluded, slotNameFromMemberName, type SlotVerdict } from '../domain/
 import { writeMinute } from '../domain/timestamp.ts';
 import { type Concern, ofCluster, type Subject } from './concern.ts';
 import { abandonedLeader } from './failover-concerns.ts';
-import { isStoppedFormerPrimary, repointHint } from './former-primary.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { isBesidePatroni } from './patroni-election.ts';
 import { isRebuilding } from './rebuilding-members.ts';
 import { type MissingMember, missingMembersIn } from './roster.ts';
 import { hidesStream, silentStandbysIn } from './silent-standbys.ts';
+import { isStoppedFormerPrimary, repointHint, stoppedServerHint } from './way-back.ts';
 
 /** What is wrong with the members, the missing ones first. */
 export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
@@ -37,7 +37,7 @@ function missingConcern({ name, lastSeenWallMs }: MissingMember): Concern {
     subject: 'missing',
     state: 'error',
     found: `its agent is not in Consul; last seen ${seen}`,
-    fix: hint`start the agent on ${inProse(name)}; or, if the member was removed on purpose, ${step.forgetMember(name)}`,
+    fix: hint`${step.startAgent(name)}, or start the agent as that host usually does; if the member was removed on purpose, ${step.forgetMember(name)}`,
     code: 'member_missing',
   };
 }
@@ -89,7 +89,7 @@ function namesakeConcerns({ members, namesakes = [] }: ClusterKeys): readonly Co
 
 function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }: Key<Member>): readonly Concern[] {
   const concerns: Concern[] = [];
-  const add = (subject: Subject, state: Concern['state'], found: string, fix: string | null = null): void => {
+  const add = (subject: Subject, state: Concern['state'], found: string, fix: Advice | null = null): void => {
     concerns.push({ member: name, subject, state, found, fix });
   };
   if (problem !== null || value === null) add('key', 'error', problem ?? 'the key cannot be read');
@@ -102,16 +102,9 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
   if (isRebuilding({ session, value }))
     add('server', 'warning', `its data is being rebuilt (${state})`, 'wait until it streams');
   else if (state !== 'running') {
-    // A managed member without data has never started its server.
-    const isEmpty = value.role === 'uninitialized' && extras !== null && extras.observes !== true;
-    const logs = isBesidePatroni(keys)
-      ? "Patroni's log and the PostgreSQL log"
-      : `the ${isEmpty ? "agent's" : 'PostgreSQL'} log`;
-    const former = '; it is a former primary, so do not start it before you have run `slotkeeper doctor` there';
-    const fix = `check ${logs} on ${inProse(name)}${isStoppedFormerPrimary(keys, name) ? former : ''}`;
     const found =
       state === 'stopping' ? 'PostgreSQL has not finished its shutdown' : `PostgreSQL is not running (${state})`;
-    add('server', 'error', found, fix);
+    add('server', 'error', found, serverFix(keys, name, value));
   }
   const problems = extras?.problems ?? [];
   return [
@@ -120,6 +113,19 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
     ...problems.map((code) => reportedConcern(name, code)),
     ...verdictConcerns(name, [...slots.values()], problems),
   ];
+}
+
+/** Without a leader, the concern about that has the only steps, so that no two hints start different primaries. */
+function serverFix(keys: ClusterKeys, name: string, { role, extras }: Member): Advice {
+  const isManaged = extras !== null && extras.observes !== true;
+  // A managed member without data has never started its server.
+  const ownLog = isManaged && role === 'uninitialized' ? "the agent's log" : 'the PostgreSQL log';
+  const check = `check ${isBesidePatroni(keys) ? "Patroni's log and the PostgreSQL log" : ownLog} on ${inProse(name)}`;
+  if (isManaged || leaderName(keys) === null) return check;
+  const wayBack = stoppedServerHint(keys, name);
+  if (wayBack !== null) return hint`${check}; ${wayBack}`;
+  const former = '; it is a former primary, so do not start it before you have run `slotkeeper doctor` there';
+  return isStoppedFormerPrimary(keys, name) ? check + former : check;
 }
 
 function reportedConcern(member: string, code: string): Concern {
@@ -148,6 +154,11 @@ function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): rea
   if (state !== 'running' || role !== 'replica' || leaderName(keys) === null || tags.nostream || extras === null)
     return [];
   if (hidesStream(member)) return [];
+  const repoint = repointHint(keys, name, extras.upstream);
+  if (repoint !== null) {
+    const former = extras.upstream === null ? 'a former primary' : `the former primary ${extras.upstream}`;
+    return [concern(`it still follows ${former}`, repoint)];
+  }
   if (extras.upstream === null) {
     const fix = 'check primary_conninfo there: it must name a member by the address in its member key';
     return [concern('it is not known to stream from any member', fix)];
@@ -159,8 +170,6 @@ function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): rea
     const found = `its slot ${slot} on ${extras.upstream} is not in use, although it reports streaming`;
     return isUnused ? [concern(found, 'check its WAL receiver, its storage and its network')] : [];
   }
-  const repoint = repointHint(keys, name, extras.upstream);
-  if (repoint !== null) return [concern(`it still follows the former primary ${extras.upstream}`, repoint)];
   if (abandonedLeader(keys).length > 0) return [];
   const found = `it does not stream from ${extras.upstream}${replicationState === null ? '' : ` (${replicationState})`}`;
   return [concern(found, `the PostgreSQL log on ${inProse(name)} has the reason`)];

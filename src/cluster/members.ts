@@ -97,3 +97,14 @@ export function flushedThrough(keys: ClusterKeys | null, slot: string): Lsn {
   const report = currentStatus(keys)?.extras?.physical.get(slot);
   return report?.active === true ? (report.restartLsn ?? 0n) : 0n;
 }
+
+/** Whether agents elect the leader (`ha: manage`): then member keys say who could lead. */
+export function promotesItself({ members }: ClusterKeys): boolean {
+  return [...members.values()].some(({ value }) => (value?.extras?.candidacy ?? value?.extras?.bid ?? null) !== null);
+}
+
+/** The member that leads or led last; null = Consul has no record of one. */
+export function lastLeaderIn(keys: ClusterKeys): string | null {
+  const recorded = promotesItself(keys) ? keys.terms?.value : keys.leaderHistory?.value;
+  return leaderName(keys) ?? recorded?.at(-1)?.leader ?? null;
+}

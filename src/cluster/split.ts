@@ -4,6 +4,7 @@ import { hint, joined, type Advice, type Hint } from '../domain/hints/hint.ts';
 import { step } from '../domain/hints/steps.ts';
 import { listed } from '../base/listed.ts';
 import { addressOf, primariesIn } from './members.ts';
+import { keptAmong, latestAmong } from './ranking.ts';
 
 /** Split brain: several servers accept writes at the same time. */
 export interface Split {
@@ -47,10 +48,7 @@ export function provenPrimaries(
   });
 }
 
-/**
- * Which server to stop. The one that was promoted last has the newest timeline. Without that evidence the holder of the leader key
- * stays, because clients that find the primary through slotkeeper or Consul write there. `here`: a member whose key may not exist yet.
- */
+/** Which of several running primaries to stop. `here`: a member whose key may not exist yet. */
 export function whichToStop(
   keys: ClusterKeys,
   primaries: readonly string[],
@@ -68,18 +66,14 @@ export function whichToStop(
     return step.stopPrimary(name, key === undefined ? null : (addressOf(key)?.host ?? null));
   };
   const stopAllBut = (kept: string): Hint => joined(primaries.filter((name) => name !== kept).map(stop), ' and ');
-  const timelineOf = (name: string): number => keys.members.get(name)?.value?.timeline ?? NaN;
-  const promoted = primaries.find((one) =>
-    primaries.every((name) => name === one || timelineOf(name) < timelineOf(one)),
-  );
-  if (promoted !== undefined && keys.terms === null) {
-    return hint`${inProse(promoted)} was promoted (timeline ${String(timelineOf(promoted))}), and only it has the writes that it has accepted since; ${stopAllBut(promoted)}, and copy its data directory, because clients may have written there too`;
-  }
-  const leader = primaries.find((name) => name === leaderName(keys));
-  if (leader === undefined)
-    return hint`keep only the one that clients write to: ${joined(primaries.map(stop), ', or ')}`;
-  // With `ha: manage`, slotkeeper would start the leader again, and rewind the server that clients have written to.
-  return keys.terms === null
-    ? hint`if the server of ${inProse(leader)} still runs, ${stopAllBut(leader)}; if clients write there, ${stop(leader)} instead`
-    : hint`${stopAllBut(leader)}; if clients have written there, copy its data directory before you do anything else`;
+  const servers = primaries.map((name) => ({ name, timeline: keys.members.get(name)?.value?.timeline ?? null }));
+  const hasLease = keys.terms !== null;
+  const kept = keptAmong(servers, { leader: leaderName(keys), hasLease });
+  if (kept === null) return hint`keep only the one that clients write to: ${joined(primaries.map(stop), ', or ')}`;
+  const { name, timeline } = kept;
+  if (hasLease)
+    return hint`${stopAllBut(name)}; if clients have written there, copy its data directory before you do anything else`;
+  if (kept === latestAmong(servers))
+    return hint`${inProse(name)} was promoted (timeline ${String(timeline)}), and only it has the writes that it has accepted since; ${stopAllBut(name)}, and copy its data directory, because clients may have written there too`;
+  return hint`if the server of ${inProse(name)} still runs, ${stopAllBut(name)}; if clients write there, ${stop(name)} instead`;
 }

@@ -5,6 +5,7 @@ import { agentSettings, openPorts, type RealPorts } from '../agent/ports.ts';
 import { fold, initialView } from '../agent/view/fold.ts';
 import { notesObservation } from '../agent/watch/local-look.ts';
 import { newerFilesNews } from '../agent/watch/newer-files.ts';
+import { askOthers, questionOf } from '../agent/watch/other-servers.ts';
 import { clampProblem, createSession, nodeProblem } from '../agent/watch/session-creation.ts';
 import { sessionSpec } from '../agent/watch/session-spec.ts';
 import { describeError } from '../base/errors.ts';
@@ -46,7 +47,7 @@ export async function dryTurn(
   signal: AbortSignal,
   ports: RealPorts = openPorts(config),
 ): Promise<Turn> {
-  const { consul, server, managed, clock } = ports;
+  const { consul, server, managed, evidence, clock } = ports;
   const settings = agentSettings(config, agentVersion);
   const { self, keys: names, decodeConfig } = settings;
   const now = (): { atMs: number; wallMs: number } => ({ atMs: clock.monotonicMs(), wallMs: clock.wallMs() });
@@ -85,7 +86,12 @@ export async function dryTurn(
     } catch (error) {
       const trouble = await troubleOf(server, error);
       const copyInterrupted = await server.copyWasInterrupted().catch(() => false);
-      learn({ kind: 'server_trouble', trouble, why: describeError(error), copyInterrupted });
+      const isLeftStopped = managed === null && trouble === 'not_running';
+      const stoppedData = isLeftStopped ? await evidence.stoppedData().catch(() => null) : null;
+      const read = stoppedData === null ? {} : { stoppedData };
+      learn({ kind: 'server_trouble', trouble, why: describeError(error), copyInterrupted, ...read });
+      // Whether this server may be started depends on the others.
+      if (isLeftStopped) learn({ kind: 'answers', answers: await askOthers(evidence, questionOf(view), signal) });
       if (managed !== null && trouble === 'not_running') {
         learn({ kind: 'disk', startedAtMs: clock.monotonicMs(), disk: await managed.inspect(signal) });
       }

@@ -109,6 +109,11 @@ export function removalsKeyBeside(configKey: string): string {
   return `${configKey.slice(0, configKey.lastIndexOf('/'))}/slotkeeper/removals`;
 }
 
+/** The lock that `slotkeeper promote` holds while it runs; value = the member's name. Agents do not read it. */
+export function promotionKey({ prefix }: ScopeKeys): string {
+  return `${prefix}slotkeeper/promotion`;
+}
+
 export function memberKey(keys: ScopeKeys, member: string): string {
   return keys.membersPrefix + member;
 }

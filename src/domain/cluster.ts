@@ -10,6 +10,7 @@ import type { PendingRestart } from './managed.ts';
 import type { Progress, UpgradeProgress } from './progress.ts';
 import type { Roster, Tenure } from './records.ts';
 import type { FormerSite, RemoteReport } from './remote-slots.ts';
+import type { Heard, StoppedData } from './server-evidence.ts';
 import type { CommitRole } from './service.ts';
 import type { Removals, RetiringSlot, SlotDrop } from './slot-drop.ts';
 import type { SlotKey } from './slot-key.ts';
@@ -231,6 +232,10 @@ export interface MemberExtras {
   readonly consumers?: ReadonlyMap<string, ConsumerReport>;
   /** The clone, restore or rewind that runs there; absent = none. */
   readonly progress?: Progress;
+  /** While there is no leader: what it has heard of the servers that have no agent, by name; absent = it has not asked. */
+  readonly heard?: ReadonlyMap<string, Heard>;
+  /** Without `ha: manage`: the data of its stopped server; absent = the server runs, or its data was not read. */
+  readonly stoppedData?: StoppedData;
   readonly problems: readonly string[];
 }
 

@@ -271,6 +271,11 @@ export function furthestOf({ role, currentLsn, receivedLsn, replayedLsn }: Serve
   return receivedLsn > replayedLsn ? receivedLsn : replayedLsn;
 }
 
+/** Whether a standby has received WAL between two looks. */
+export function hasReceivedWal(before: ServerLook | null, { receivedLsn }: ServerLook): boolean {
+  return before?.receivedLsn != null && receivedLsn !== null && receivedLsn > before.receivedLsn;
+}
+
 /** The server from which a standby streams, or else the one that `primary_conninfo` names; null = neither has a host. */
 export function senderOf({ receiver, settings }: ServerLook): UrlAddress | null {
   const host = receiver?.senderHost ?? settings.upstreamHost ?? '';

@@ -1,5 +1,7 @@
 import type { Probe, Vitals } from '../domain/health.ts';
+import type { ServerAnswer, StoppedData } from '../domain/server-evidence.ts';
 import type { ServerTrouble } from '../domain/server.ts';
+import type { UrlAddress } from '../domain/url.ts';
 
 /** Why a look failed. */
 export interface LookFailure {
@@ -25,4 +27,12 @@ export interface ServerMonitor {
   probe(failure: LookFailure): Promise<{ readonly trouble: ServerTrouble; readonly probe: Probe }>;
   /** Each call is compared with the previous one. */
   vitals(question: VitalsQuestion): Promise<VitalsAnswer>;
+}
+
+/** What the ranking of the servers needs besides the polls of running agents. */
+export interface EvidencePort {
+  /** Asks the server on another host for its role. It returns within seconds, and rejects only if the signal is aborted. */
+  askServer(address: UrlAddress, signal: AbortSignal): Promise<ServerAnswer>;
+  /** Reads the data of the local server, which must be stopped. Throws on I/O errors. */
+  stoppedData(): Promise<StoppedData>;
 }

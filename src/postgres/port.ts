@@ -152,11 +152,6 @@ export class ServerError extends Error {
   }
 }
 
-/** Whether a running server rejected the login. Its open sessions can still commit, also during a smart shutdown (57P03). */
-export function isRejection({ sqlstate }: ServerError): boolean {
-  return /^(28|53|3D|42501|57P03)/.test(sqlstate ?? '');
-}
-
 /** No session could be opened. */
 export class LoginError extends ServerError {
   constructor({ message, trouble, sqlstate, cause }: ServerError) {

@@ -9,6 +9,7 @@ import type { Lsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { Measured } from '../domain/progress.ts';
 import type { AgentRequest } from '../domain/request.ts';
+import type { Heard, StoppedData } from '../domain/server-evidence.ts';
 import type { ServerLook, ServerTrouble } from '../domain/server.ts';
 import type { Self, SessionState } from './view.ts';
 
@@ -28,9 +29,13 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
       readonly copyInterrupted: boolean;
       /** Once after a primary's clean shutdown: the saved positions of its logical slots. */
       readonly atShutdown?: ReadonlyMap<string, Lsn>;
+      /** The data of a stopped server that slotkeeper does not manage; absent = it was not read. */
+      readonly stoppedData?: StoppedData;
       /** Absent = the server could not be probed. */
       readonly probed?: { readonly probe: Probe; readonly startedAtMs: number };
     }
+  /** What the servers without an agent have answered, by name. */
+  | { readonly kind: 'answers'; readonly answers: ReadonlyMap<string, Heard> }
   | { readonly kind: 'lease'; readonly event: LeaseEvent }
   | { readonly kind: 'vitals'; readonly vitals: Vitals }
   | { readonly kind: 'timeline_history'; readonly timeline: number; readonly switches: readonly TimelineSwitch[] }

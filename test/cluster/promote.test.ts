@@ -4,14 +4,10 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import {
-  refuseMissingPrimary,
-  refuseOtherPrimary,
-  refuseRunningUpstream,
-} from '../../src/commands/promote/other-primary.ts';
 import { promoteStandby } from '../../src/commands/promote/promote-standby.ts';
 import { processTerminal } from '../../src/commands/terminal/terminal.ts';
-import type { ServerLook } from '../../src/domain/server.ts';
+import { withinCluster } from '../../src/domain/server-evidence.ts';
+import { askServer } from '../../src/postgres/monitor/ask-server.ts';
 import { childrenOf, usageOf } from '../../src/process/process-table.ts';
 import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
 import { signalProcess } from '../sandbox/system.ts';
@@ -22,9 +18,13 @@ import { eventually } from '../support/eventually.ts';
 const orders = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
 const never = new AbortController().signal;
 
-function login(mode: 'disable' | 'verify-full') {
+function ask({ server: { host, port } }: SandboxMember, mode: 'disable' | 'verify-full') {
   const ssl = { mode, rootCert: null, cert: null, key: null };
-  return { database: 'postgres', credentials: { user: 'postgres', password: null, passfile: null, ssl } };
+  return askServer(
+    { host, port, database: 'postgres' },
+    { user: 'postgres', password: null, passfile: null, ssl },
+    never,
+  );
 }
 
 /** The primary moves from alpha to beta, gamma and delta. The slot has no consumer, so every skip adds to what it retains. */
@@ -97,7 +97,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     await cluster().configure({ slots: { orders, ...memberSlots(cluster()) }, failover_slots: { restart: 'allow' } });
     await cluster().startAgents();
     await untilReady(cluster(), ['orders'], standbys, 'alpha');
-    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(/is still running/);
+    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(/alpha is running as the primary/);
     await expect(slotkeeper(member('beta'), 'promote', '--beyond', '5')).rejects.toThrow(/must be a WAL position/);
     await expect(slotkeeper(member('beta'), 'promote', '--force', '--beyond', 'FFFFFF/0')).rejects.toThrow(
       /cannot skip/,
@@ -124,7 +124,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
       await load(`host postgres postgres 127.0.0.1/32 scram-sha-256\n${rules}`);
       try {
         await expect.poll(isAdmitted, { timeout: timeoutMs }).toBe(false);
-        await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(/is still running/);
+        await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(/alpha is running, and may be/);
       } finally {
         await load(rules);
       }
@@ -133,10 +133,25 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     expect(await member('beta').server.isInRecovery()).toBe(true);
   });
 
-  test('refuses a second primary although its own TLS settings prevent the login', async () => {
-    const { host, port } = member('alpha').server;
-    const look = { receiver: null, settings: { upstreamHost: host, upstreamPort: port } } as ServerLook;
-    await expect(refuseRunningUpstream(look, login('verify-full'), never)).rejects.toThrow(/is still running/);
+  test('a server runs although the TLS settings on this side prevent the login', async () => {
+    expect(await ask(member('alpha'), 'verify-full')).toEqual({ kind: 'error' });
+  });
+
+  test('refuses a second primary whatever error its logins get', async () => {
+    await member('alpha').server.withClient(async (client) => {
+      const alter = async (how: string): Promise<void> => {
+        await client.query(`alter system ${how}`);
+        await client.query('select pg_reload_conf()');
+      };
+      await alter(`set session_preload_libraries = 'absent'`);
+      try {
+        await expect.poll(() => ask(member('alpha'), 'disable'), { timeout: timeoutMs }).toEqual({ kind: 'error' });
+        await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(/alpha is running, and may be/);
+      } finally {
+        await alter('reset session_preload_libraries');
+      }
+    });
+    await untilReady(cluster(), ['orders'], standbys, 'alpha');
   });
 
   test('refuses a second primary whose agent is gone, however primary_conninfo names it', async () => {
@@ -147,19 +162,18 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
       await expect.poll(() => beta.query('select from pg_stat_wal_receiver'), { timeout: timeoutMs }).toEqual([]);
     };
     await alpha.agent.stop();
-    await untilPrinted('status', /alpha: missing/);
+    const told = await untilPrinted(
+      'status',
+      /^Do not promote a standby: alpha is running as the primary without an agent\./,
+    );
+    expect(told).toContain('Health: WARNING');
+    expect(told).not.toContain('slotkeeper promote');
     await setUpstream(`host=${host},${host} port=${beta.port},${port} user=nobody`);
-    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(
-      `the primary at ${host}:${port} is still running`,
-    );
+    const refusal = 'alpha is running as the primary without an agent';
+    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(refusal);
     await setUpstream('service=unknown');
-    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow('alpha is still running as a primary');
-    const ofOtherCluster = { systemIdentifier: '1' } as ServerLook;
-    await refuseMissingPrimary(await cluster().read(), ofOtherCluster, login('disable'), never);
-    const stranger = { ...login('disable'), database: 'absent' };
-    await expect(refuseMissingPrimary(await cluster().read(), ofOtherCluster, stranger, never)).rejects.toThrow(
-      'alpha is still running and rejects the login',
-    );
+    await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(refusal);
+    expect(withinCluster(await ask(alpha, 'disable'), 'of another cluster')).toEqual({ kind: 'none' });
     await alpha.agent.start();
     await follow('alpha', standbys);
   });
@@ -178,13 +192,11 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     await alpha.query('create table only_elsewhere as select generate_series(1, 1000)');
     await member('beta').server.untilReplayed(alpha);
     const ceiling = await lose('alpha');
-    const advice = await untilPrinted('status', /alpha: missing: .* last seen \d{4}-/);
+    const advice = await untilPrinted('status', /^There is no leader[^]*alpha: missing: .* last seen \d{4}-/);
     expect(advice).toMatch(
       /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1 as /,
     );
     await untilPrinted('slots', /orders +\| logical +\| beta +\| ready /);
-    const positions = await refuseOtherPrimary(await cluster().read(), 'gamma', login('disable'), never);
-    expect(positions.get('beta')).toBeGreaterThan(positions.get('delta')!);
     await restartWithTarget('delta', 'FF/0');
     await expect(slotkeeper(member('delta'), 'promote')).rejects.toThrow(/was not promoted: .*recovery_target_lsn/);
     await restartWithTarget('delta', null);
@@ -201,12 +213,14 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
       force: false,
       prepare: false,
     };
-    const terminal = { ...processTerminal(process, never), err: () => undefined, confirm };
-    await expect(promoteStandby(options, terminal)).rejects.toThrow(/beta is still running as a primary/);
+    const warnings: string[] = [];
+    const terminal = { ...processTerminal(process, never), err: (line: string) => void warnings.push(line), confirm };
+    await expect(promoteStandby(options, terminal)).rejects.toThrow(/beta is running as the primary/);
+    expect(warnings.join('\n')).toMatch(/has \d+ kB more WAL than delta/);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');
     expect(printed).toContain('point primary_conninfo of the other standbys');
-    await expect(slotkeeper(member('gamma'), 'promote')).rejects.toThrow(/beta is still running as a primary/);
+    await expect(slotkeeper(member('gamma'), 'promote')).rejects.toThrow(/beta is running as the primary/);
     await follow('beta', ['gamma', 'delta']);
     expect(await gaps()).toEqual([]);
   });

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { assess } from '../../src/cluster/assessment.ts';
-import { isHarmless } from '../../src/cluster/outlook.ts';
+import { isHarmless } from '../../src/cluster/slot-outlook.ts';
 import type { ClusterKeys } from '../../src/domain/cluster.ts';
 import { templatesSince } from '../../src/slots/view/method.ts';
 import { type PostgresServer, startPrimary } from '../sandbox/postgres-server.ts';

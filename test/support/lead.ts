@@ -72,10 +72,13 @@ export function memberKeyOf(name: string, over: Partial<Member> = {}): Key<Membe
   return aKey(aMember(name, over), { modifyIndex: 41, session: sessionOf(name) });
 }
 
+/** A receiver still reports its stream from a dead host, but the agent has got no answer from there. */
+export const alphaIsSilent = { heard: new Map([['alpha', 'none']] as const) };
+
 /** A member that bids in the race. */
 export function bidding(name: string, over: Partial<Bid> = {}, member: Partial<Member> = {}): Key<Member> {
   const usual = aMember(name, member);
-  return memberKeyOf(name, { ...member, extras: { ...usual.extras!, bid: aBid(over) } });
+  return memberKeyOf(name, { ...member, extras: { ...usual.extras!, ...alphaIsSilent, bid: aBid(over) } });
 }
 
 export function aBid(over: Partial<Bid> = {}): Bid {

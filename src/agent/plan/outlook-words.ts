@@ -1,20 +1,13 @@
-import { inProse } from '../../base/command.ts';
 import { listed } from '../../base/listed.ts';
 import { onceForEach } from '../../base/once.ts';
 import { printable } from '../../base/printable.ts';
 import { sizeText } from '../../base/size.ts';
-import { promotionHint } from '../../cluster/manual-promotion.ts';
-import {
-  fateOf,
-  isBlind,
-  isHarmless,
-  type Outlook,
-  type SlotOutlook,
-  type StandbyOutlook,
-  type Writing,
-} from '../../cluster/outlook.ts';
-import { rescueHint } from '../../cluster/rescue-words.ts';
-import { textOf } from '../../domain/hints/hint.ts';
+import { isBlind, type Outlook, type Writing } from '../../cluster/outlook.ts';
+import { runsText } from '../../cluster/ranking-words.ts';
+import type { KnownServer } from '../../cluster/ranking.ts';
+import { fateOf, isHarmless, onlyStalls, type SlotOutlook } from '../../cluster/slot-outlook.ts';
+import type { StandbyOutlook } from '../../cluster/standby-outlook.ts';
+import { type Advice, textOf } from '../../domain/hints/hint.ts';
 import { step } from '../../domain/hints/steps.ts';
 import { codeOf, type Reason, sentenceOf } from '../../domain/reason.ts';
 
@@ -23,7 +16,7 @@ import { codeOf, type Reason, sentenceOf } from '../../domain/reason.ts';
  * node2 takes over in about a second (30 s if the host is gone); all 8 slots survive.`
  */
 export const sayOutlook = onceForEach((outlook: Outlook): string => {
-  const { split, writing, leader, reason, rescue } = outlook;
+  const { split, writing, leader, reason, vacancy } = outlook;
   if (split !== null)
     return printable(
       `${listed(split.primaries)} are primaries at the same time. Writes to one do not reach the others. Hint: ${textOf(split.fix)}.`,
@@ -35,21 +28,33 @@ export const sayOutlook = onceForEach((outlook: Outlook): string => {
     return printable(
       `${failsafeLeader} cannot reach Consul and remains the primary in failsafe mode. ${writingWords.agreement(failsafeLeader)}.`,
     );
+  if (vacancy?.answer.kind === 'keep' && !vacancy.answer.server.hasAgent)
+    return printable(`${besideRunningPrimary(outlook, vacancy.answer.server, vacancy.hint).join('. ')}.`);
   const sentences = [
     reason !== null && isBlind(outlook)
       ? `${sentenceOf(reason)}. The outcome of a failover is unknown`
-      : `${whenIn(outlook)}: ${[whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook)].join('; ')}`,
+      : `${whenIn(outlook)}: ${insteadIn(outlook)}${[whoIn(outlook), ...silenceIn(outlook), ...slotsIn(outlook)].join('; ')}`,
     ...relianceIn(outlook),
     ...slotDetails(outlook),
     ...(outlook.excluded.length === 0 ? [] : [`The configuration leaves ${slotNames(outlook.excluded)} unprotected`]),
     ...othersIn(outlook),
-    ...promotionIn(outlook),
-    ...(rescue === undefined ? [] : [`Hint: ${textOf(rescueHint(rescue))}`]),
-    ...(reason?.code === 'paused' && rescue === undefined ? [`Hint: ${textOf(step.resume(null))}`] : []),
+    ...(vacancy === undefined ? [] : [`Hint: ${textOf(vacancy.hint)}`]),
+    ...(reason?.code === 'paused' && vacancy === undefined ? [`Hint: ${textOf(step.resume(null))}`] : []),
     ...(writing === null ? [] : [writingWords[writing](leader ?? 'the primary')]),
   ];
   return printable(`${sentences.join('. ')}.`);
 });
+
+/** Only the primary's agent is missing. */
+function besideRunningPrimary(outlook: Outlook, primary: KnownServer, fix: Advice): readonly string[] {
+  const ifItDied = `If it died now: ${[whoIn(outlook), ...slotsIn(outlook)].join('; ')}`;
+  return [
+    `Do not promote a standby: ${runsText(primary)}`,
+    "Until the agent runs, the standbys' copies do not advance, and new slots are not protected",
+    ...(outlook.promotes === 'others' ? [ifItDied] : []),
+    `Hint: ${textOf(fix)}`,
+  ];
+}
 
 /** People's first question while Consul is down: whether clients can write. */
 const writingWords: Readonly<Record<Writing, (primary: string) => string>> = {
@@ -65,6 +70,14 @@ function whenIn({ leader, isStandbyCluster, isWritable }: Outlook): string {
   const role = isStandbyCluster ? 'standby leader' : 'primary';
   if (leader !== null) return `If the ${role} (${leader}) died now`;
   return `There is no leader${isWritable ? '' : ', and clients cannot write'}`;
+}
+
+/** What is better than the promotion that the rest of the sentence describes. */
+function insteadIn({ vacancy, promotes }: Outlook): string {
+  const answer = promotes === 'others' ? vacancy?.answer : undefined;
+  if (answer?.kind === 'start') return `${answer.server.name} is stopped, and is the best server to use. Without it, `;
+  if (answer?.kind !== 'keep') return '';
+  return `${answer.server.name} has not stopped, so promote no standby now. After it has, `;
 }
 
 function whoIn({ leader, promotes, successor, orElse, reason, lacks, ...times }: Outlook): string {
@@ -179,25 +192,10 @@ function othersIn({ promotes, successor, standbys, slotsUnknown }: Outlook): rea
   return standbys
     .filter(({ member, unfit }) => unfit === null && member !== successor)
     .flatMap(({ member, slots }: StandbyOutlook) => {
-      const lost = slots.filter((slot) => !isHarmless(slot)).map(({ slot }) => slot);
-      return lost.length === 0 ? [] : [`On ${member}, ${slotNames(lost)} would be lost`];
+      const atRisk = slots.filter((slot) => !isHarmless(slot));
+      const fate = atRisk.every(onlyStalls) ? 'would deliver nothing' : 'would be lost';
+      return atRisk.length === 0 ? [] : [`On ${member}, ${slotNames(atRisk.map(({ slot }) => slot))} ${fate}`];
     });
-}
-
-/** A missing leader key proves nothing about the primary's server: only its agent may be gone. */
-function promotionIn({ promotion, successor }: Outlook): readonly string[] {
-  if (promotion === undefined || successor === null) return [];
-  const names = promotion.stillStreaming;
-  const streams = `${listed(names.map(inProse))} still ${names.length === 1 ? 'reports' : 'report'} streaming from it`;
-  return [
-    ...(names.length === 0
-      ? []
-      : [
-          `The primary may still be running: ${streams}`,
-          'A slot that was created or recreated there without its agent is not covered',
-        ]),
-    `Hint: ${textOf(promotionHint(promotion, successor))}`,
-  ];
 }
 
 /** The reason as part of a sentence about another member: its first clause, or for frequent reasons a shorter text. */

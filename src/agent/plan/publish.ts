@@ -42,6 +42,7 @@ import { isOutdated } from '../../turn/snapshot-restore.ts';
 import type { ConsulView, View } from '../../turn/view.ts';
 import { reportedCommitRoles } from '../view/commit-role.ts';
 import { statusTokens } from '../view/memory.ts';
+import { heardOfOthers } from '../view/other-servers.ts';
 import { wantedHistory } from './history.ts';
 
 /** Patroni versions before this one read only the key `optime/leader`. */
@@ -53,7 +54,8 @@ const restMs = 3_000;
 /** What this member's key should say. `problems`: the codes of what is wrong here. */
 export function wantedMember(view: View, problems: readonly string[]): Member {
   const { self } = view;
-  const { look } = view.local;
+  const { look, stoppedData } = view.local;
+  const heard = heardOfOthers(view);
   const fresh = freshLook(view.local);
   const role = memberRole(view);
   const waits = handoverWaits(view);
@@ -122,6 +124,8 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(commitRoles.size === 0 ? {} : { commitRoles }),
       ...(consumers.size === 0 ? {} : { consumers }),
       ...(progress === null ? {} : { progress }),
+      ...(heard.size === 0 ? {} : { heard }),
+      ...(stoppedData === undefined ? {} : { stoppedData }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },

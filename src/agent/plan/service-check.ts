@@ -6,6 +6,7 @@ import { verdictConcerns } from '../../cluster/member-concerns.ts';
 import type { Outlook } from '../../cluster/outlook.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { checkStateOf, checkStatusOf, fitted, worstStatus } from '../../domain/check.ts';
+import { wordsOf } from '../../domain/hints/hint.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { codeOf, type Reason } from '../../domain/reason.ts';
 import type { CheckState } from '../../domain/service.ts';
@@ -88,7 +89,7 @@ const gistOf = onceForEachPair(({ health, outlook, concerns }: Assessment, verdi
 );
 
 function outlookGist(outlook: Outlook): readonly unknown[] {
-  const { leader, successor, orElse, reason, slots, slotsUnknown, writing, promotion, unreadySlots } = outlook;
+  const { leader, successor, orElse, reason, slots, slotsUnknown, writing, vacancy, unreadySlots } = outlook;
   const code = (of: Reason | null): string | null => (of === null ? null : codeOf(of));
   return [
     [
@@ -98,7 +99,8 @@ function outlookGist(outlook: Outlook): readonly unknown[] {
       code(reason),
       code(slotsUnknown),
       writing,
-      promotion && { ...promotion, lacks: promotion.lacks !== 0n, refusal: code(promotion.refusal) },
+      // The hint without its figures, which drift.
+      vacancy && [vacancy.answer.kind, wordsOf(vacancy.hint).replaceAll(/[\d/]/g, '')],
       unreadySlots,
     ],
     [outlook.takesOverMs, outlook.afterHostLossMs, outlook.replay, outlook.excluded],

@@ -1,5 +1,5 @@
-import { repointHint } from '../../cluster/former-primary.ts';
 import { currentStatus } from '../../cluster/members.ts';
+import { repointHint } from '../../cluster/way-back.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Advice } from '../../domain/hints/hint.ts';
 import { formatLsn } from '../../domain/lsn.ts';

@@ -7,7 +7,7 @@ import type { ConfigDecoder } from '../../domain/config.ts';
 import type { DiskState } from '../../domain/disk.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { AgentRequest } from '../../domain/request.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { hasReceivedWal, type ServerLook } from '../../domain/server.ts';
 import { failsafeAfterRequest } from '../../manage/view/failsafe.ts';
 import {
   leadAfterDisk,
@@ -144,6 +144,8 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
       const [next, { atShutdown }] = [withTrouble(view, observation), observation];
       return atShutdown === undefined ? next : { ...next, memory: withReadings(next.memory, { atShutdown }) };
     }
+    case 'answers':
+      return { ...view, local: { ...view.local, answers: observation.answers } };
     case 'lease':
       return withLeaseEvent(view, observation.event);
     case 'vitals':
@@ -256,6 +258,7 @@ function withTrouble(view: View, failed: Extract<Observation, { kind: 'server_tr
       copyInterrupted: copyInterrupted || isAtCopy(view.running),
       health: healthAfterProbe(view, probed?.probe ?? null),
       disk: probed?.probe.processes === 'server' ? null : view.local.disk,
+      stoppedData: failed.stoppedData,
     },
     memory: { ...view.memory, lead },
   };
@@ -290,6 +293,8 @@ function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
       health: healthAfterLook(view.local, look),
       copyInterrupted: false,
       disk: null,
+      stoppedData: undefined,
+      walArrivedAtMs: hasReceivedWal(view.local.look, look) ? startedAtMs : view.local.walArrivedAtMs,
     },
     memory,
     ledger: ledgerAfterLook(view.ledger, look, { isTouched, isUntold, reports, firstPositions: memory.firstPositions }),

@@ -15,6 +15,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import type { DeclaredSlot } from '../../domain/slot.ts';
 import type { NewerFormat } from '../../domain/stored-format.ts';
 import type { ManagedServer } from '../../postgres/managed-port.ts';
+import type { EvidencePort } from '../../postgres/monitor-port.ts';
 import { LedgerError, type LocalServer, ServerError } from '../../postgres/port.ts';
 import type { Observation } from '../../turn/observation.ts';
 import { logicalSlots } from '../../turn/select.ts';
@@ -34,6 +35,8 @@ export interface LocalPlace {
   readonly server: LocalServer;
   /** Null = slotkeeper does not manage the server. */
   readonly managed: ManagedServer | null;
+  /** Absent = the data of a stopped server is not read. */
+  readonly evidence?: EvidencePort | undefined;
   readonly clock: Clock;
   readonly decodeConfig: ConfigDecoder;
   /** The slots that the configuration declares now. Absent = publications are not checked. */
@@ -103,7 +106,9 @@ export async function lookOnce(
   if (!seen.ok) {
     const trouble = await troubleOf(server, clock, seen.error, stop);
     if (trouble.probed?.probe.identity != null) await readNotes(place, remembered, emit, stop);
-    emit(await withPositions(place, remembered, await withRecoveredLsn(place, remembered, trouble, stop), stop));
+    const recovered = await withRecoveredLsn(place, remembered, trouble, stop);
+    const positioned = await withPositions(place, remembered, recovered, stop);
+    emit(await withStoppedData(place, positioned, stop));
     if (trouble.trouble === 'not_running') await checkFormats(place, remembered, emit, stop);
     if (managed === null || trouble.trouble !== 'not_running') return null;
     await readNotes(place, remembered, emit, stop);
@@ -244,6 +249,17 @@ async function withPositions(
   remembered.asPrimary = null;
   const saved = await answerOf(clock, stop, 'read the slots of the stopped server', () => read(last));
   return saved.ok && saved.value !== null ? { ...trouble, atShutdown: saved.value } : trouble;
+}
+
+/** It is read after every failed look, because somebody may rewind or replace the data. */
+async function withStoppedData(
+  { evidence, managed, clock }: LocalPlace,
+  trouble: Trouble,
+  stop: AbortSignal,
+): Promise<Trouble> {
+  if (trouble.trouble !== 'not_running' || managed !== null || evidence === undefined) return trouble;
+  const read = await answerOf(clock, stop, 'read the data of the stopped server', () => evidence.stoppedData());
+  return read.ok ? { ...trouble, stoppedData: read.value } : trouble;
 }
 
 async function withRecoveredLsn(

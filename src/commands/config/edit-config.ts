@@ -1,4 +1,4 @@
-import { promotesItself } from '../../cluster/outlook.ts';
+import { promotesItself } from '../../cluster/members.ts';
 import { errorsOfChange } from '../../config/change-errors.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';

@@ -4,11 +4,13 @@ import type { Concern } from '../../cluster/concern.ts';
 import { clusterConfigOf, configIn } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
+import { outlookOf } from '../../cluster/outlook.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { mostInFirstFormat } from '../../cluster/status-format.ts';
+import { stoppedServerHint } from '../../cluster/way-back.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
-import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName, noKeys } from '../../domain/cluster.ts';
 import { type Advice, hint, textOf } from '../../domain/hints/hint.ts';
 import type { Site } from '../../domain/hints/site.ts';
 import { step } from '../../domain/hints/steps.ts';
@@ -26,7 +28,6 @@ import { freshLook } from '../../turn/select.ts';
 import { modeOf, siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 import { unmadeChecksIn } from './skipped.ts';
-import { startHint, type StoppedData, unknownData } from './start-hint.ts';
 
 /** One prerequisite: its state, what was found, and how to correct it. */
 export interface Finding {
@@ -97,7 +98,8 @@ function formatFindings(keys: ClusterKeys): readonly Finding[] {
 function patroniLeaderFindings(keys: ClusterKeys, ofPatroni: ClusterKeys): readonly Finding[] {
   const leader = leaderName(ofPatroni);
   if (leader === null) {
-    const fix = hint`check Patroni's log on each member; to choose a leader, ${step.patroniFailover(null, null)}`;
+    const choice = outlookOf(keys).vacancy?.hint ?? hint`to choose a leader, ${step.patroniFailover(null, null)}`;
+    const fix = hint`check Patroni's log on each member; ${choice}`;
     return [about('leader', 'error', 'Patroni has no leader', fix)];
   }
   const led = about('leader', 'ok', `${leader} (Patroni)`);
@@ -124,7 +126,7 @@ const troubleFixes: Readonly<Record<ServerTrouble, string | null>> = {
 };
 
 /** The findings on this member: the prerequisites that are met, and all problems. */
-export function localFindings({ view, plan }: Turn, data: StoppedData = unknownData): readonly Finding[] {
+export function localFindings({ view, plan }: Turn): readonly Finding[] {
   const member = view.self.name;
   const look = freshLook(view.local);
   const wrong = plan.problems.map((problem) => findingOf(member, problem));
@@ -147,7 +149,7 @@ export function localFindings({ view, plan }: Turn, data: StoppedData = unknownD
   return [
     ...agentFindings(view),
     ...sessionFindings(view),
-    ...(look === null ? [unreachable(view, data)] : met),
+    ...(look === null ? [unreachable({ view, plan })] : met),
     ...wrong,
     ...(isUnchecked ? [fileCheckFinding(siteOf(view), look.privileges.role)] : []),
     ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
@@ -260,13 +262,24 @@ function walLevelOf(look: ServerLook): string {
   return `${walLevel} (effective level: ${effectiveWalLevel}; PostgreSQL raises it while logical slots exist)`;
 }
 
-function unreachable(view: View, data: StoppedData): Finding {
+function unreachable(turn: Turn): Finding {
+  const { view } = turn;
   const { self, local } = view;
   const found = local.contact.kind === 'broken' ? local.contact.why : 'it has not been checked';
   const isOurs = local.trouble === 'not_running' && modeOf(view) === 'observe';
   const usual = local.trouble === null ? null : troubleFixes[local.trouble];
-  const fix = isOurs ? startHint(view, data) : usual;
+  const fix = isOurs ? startHint(turn) : usual;
   return { member: self.name, subject: 'server', state: 'error', found: `cannot query PostgreSQL: ${found}`, fix };
+}
+
+/** This host's own reading of the data and of the other servers replaces its key, which may be missing. */
+function startHint({ view: { self, consul, local }, plan }: Turn): Advice {
+  const keys = consul.keys ?? noKeys;
+  const own = { createIndex: 0, modifyIndex: keys.index, session: 'assumed', value: plan.member, problem: null };
+  const known = stoppedServerHint({ ...keys, members: new Map([...keys.members, [self.name, own]]) }, self.name);
+  if (known !== null) return known;
+  if (local.stoppedData?.role === null) return `there is no data in postgresql.data_dir; check that it is mounted`;
+  return "its data directory cannot be read, so it is not known whether a start is safe; run doctor as the server's user";
 }
 
 function agentFindings({ self, consul }: View): readonly Finding[] {

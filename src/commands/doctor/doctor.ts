@@ -32,7 +32,6 @@ import { patroniHookFindings } from './patroni-hook.ts';
 import { restartFindings } from './restart-checkup.ts';
 import { groupsFinding } from './server-groups.ts';
 import { ignoreSkipped, type Skip, type SkippedCheck, skippedIn, skippedLines } from './skipped.ts';
-import { type StoppedData, stoppedData, unknownData } from './start-hint.ts';
 import { subscriptionFindings } from './subscription-checkup.ts';
 import { takeoverLines } from './takeover/difference.ts';
 import { previewTakeover } from './takeover/preview.ts';
@@ -120,7 +119,7 @@ export async function diagnoseFrom(
     ...(await consulFindings(config, signal, skip)),
     ...(await upkeepFindings(config, signal, turn.view, skip)),
     ...(await subscriptionFindings(turn.view, config, signal)),
-    ...(await examine(turn, signal, memberAccess(config), ofPatroni, await stoppedData(config.postgresql.dataDir))),
+    ...(await examine(turn, signal, memberAccess(config), ofPatroni)),
   ];
 }
 
@@ -142,16 +141,15 @@ export async function examine(
   signal: AbortSignal,
   rest?: RestAccess,
   ofPatroni: ClusterKeys | null = null,
-  data: StoppedData = unknownData,
 ): Promise<readonly Finding[]> {
   const { self, consul } = turn.view;
   const { keys } = consul;
-  if (keys === null) return localFindings(turn, data);
+  if (keys === null) return localFindings(turn);
   const others = [...keys.members.keys()].filter((name) => name !== self.name).sort();
   const reported = keys.members.get(self.name)?.value?.extras?.problems ?? [];
   const checked = [
     ...clusterFindings(keys, ofPatroni),
-    ...localFindings(turn, data).filter(({ subject }) => !(needsMemory.has(subject) && reported.includes(subject))),
+    ...localFindings(turn).filter(({ subject }) => !(needsMemory.has(subject) && reported.includes(subject))),
     ...others.flatMap((name) => memberFindings(keys, name)),
   ];
   // What was just found here is newer and more exact. The running agent also knows what has failed, or has lasted too long.

@@ -1,7 +1,7 @@
 import { printable } from '../../base/printable.ts';
 import { configIn, isPausedIn, timesIn } from '../../cluster/config.ts';
 import { unfencedIn } from '../../cluster/former-leader.ts';
-import { promotesItself } from '../../cluster/outlook.ts';
+import { promotesItself } from '../../cluster/members.ts';
 import { resumeWarning } from '../../cluster/rescue-words.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { scopeKeys } from '../../consul/keys.ts';

@@ -1,10 +1,9 @@
 import { existsSync } from 'node:fs';
-import { systemClock as clock, openPorts } from '../../agent/ports.ts';
+import { agentSettings, systemClock as clock, openPorts } from '../../agent/ports.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { endsServer, obstacleText } from '../../domain/promotion-obstacle.ts';
-import { sentenceOf } from '../../domain/reason.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { postmasterOf } from '../../manage/postgres/promotion/barrier.ts';
 import { promoteBeyond } from '../../manage/postgres/promotion/promote-beyond.ts';
@@ -19,7 +18,6 @@ import { whileAdvancing } from '../../postgres/promotion/last-advances.ts';
 import { forgetSkip } from '../../postgres/promotion/skip-window.ts';
 import { isHeldByBarrier } from '../../postgres/promotion/suspension.ts';
 import { lastAdvances } from '../../slots/view/final-positions.ts';
-import { foreignBecause } from '../../turn/refusal.ts';
 import { logicalSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
@@ -28,24 +26,16 @@ import { UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { programVersion } from '../version.ts';
 import { announcePromotion } from './announce.ts';
-import { confirmIfBehind } from './better-standby.ts';
+import { checkCluster } from './check-cluster.ts';
 import { releaseCaller } from './holder.ts';
-import {
-  isOwnAddress,
-  keysOrWarning,
-  refuseMissingPrimary,
-  refuseOtherPrimary,
-  refuseRunningUpstream,
-  refuseUnknownUpstream,
-  upstreamsOf,
-} from './other-primary.ts';
+import { lockPromotion, noLock } from './promotion-lock.ts';
 import { skipTarget } from './skip-target.ts';
 
 interface Options extends AgentFileOptions {
   readonly beyond: Lsn | null;
   readonly force: boolean;
   readonly prepare: boolean;
-  /** The keys by which the operator has agreed to promote a standby that is behind. */
+  /** The keys by which the operator has accepted what the promotion loses. */
   readonly confirmed?: ClusterKeys;
 }
 
@@ -69,7 +59,9 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     throw new UsageError('with ha: manage the agents promote; run slotkeeper switchover or slotkeeper failover');
   if (ha === 'beside' && !options.prepare)
     throw new UsageError('Patroni promotes in this cluster; run slotkeeper promote --prepare from its pre_promote');
-  const { consul, server, superuser } = openPorts(config);
+  const ports = openPorts(config);
+  const { consul, server, superuser } = ports;
+  let lock = noLock;
   let connection: Connection | null = null;
   try {
     const look = await server.look(stop);
@@ -81,32 +73,16 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     const readView = (): Promise<View> =>
       (reading ??= dryTurn(config, programVersion(), 'assumed', stop).then(({ view }) => view));
     if (!options.force && !options.prepare) {
-      const login = { database: postgresql.address.database, credentials: superuser() };
-      const rejecting = await refuseRunningUpstream(look, login, stop);
-      const keys = await keysOrWarning(readView(), warn, stop);
-      const foreign = keys === null ? null : foreignBecause(await readView(), look.systemIdentifier);
-      if (foreign !== null)
-        throw new Error(`${name} was not promoted: ${sentenceOf(foreign)}; to promote it anyway, use --force`);
-      const known = keys ?? options.confirmed;
-      const [positions] =
-        known === undefined
-          ? [new Map<string, Lsn>()]
-          : await Promise.all([
-              refuseOtherPrimary(known, name, login, stop),
-              refuseMissingPrimary(known, look, login, stop),
-            ]);
-      for (const address of rejecting)
-        if (!(await isOwnAddress(address, postgresql.address.port)))
-          await refuseUnknownUpstream(address, look, keys, name);
-      if (upstreamsOf(look).length === 0 && options.confirmed === undefined)
-        warn('primary_conninfo names no host, so the upstream was not checked for a running primary');
-      if (
-        keys !== null &&
-        options.confirmed === undefined &&
-        (await confirmIfBehind(keys, positions, name, look, terminal))
-      ) {
+      lock = await lockPromotion(agentSettings(config, programVersion()), ports, warn, stop);
+      const here = { name, port: postgresql.address.port, look };
+      const doubted = await checkCluster({ ports, here, view: readView(), confirmed: options.confirmed, warn }, stop);
+      // A failover tool has made its choice, and a refusal would leave the cluster without a primary.
+      if (doubted !== null && terminal.confirm !== null) {
+        await lock.release();
+        if (!(await terminal.confirm(`Promote ${name} anyway?`)))
+          throw new Error(`${name} was not promoted; slotkeeper status says what to do`);
         // Another standby may have been promoted while the question was open, so everything is read and checked again.
-        await promoteStandby({ ...options, confirmed: keys }, terminal);
+        await promoteStandby({ ...options, confirmed: doubted }, terminal);
         return;
       }
     }
@@ -146,6 +122,7 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       await withoutReplayConflicts(watched, () => untilPrimary(session, stop));
       terminal.out(`Promoted ${name} without a WAL skip.`);
       terminal.out(nextSteps);
+      await lock.untilReported();
       return;
     }
     // The next primary derives this one's ceiling from the announcement.
@@ -162,7 +139,9 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       warn('consumers that were ahead may miss changes; see slotkeeper slots --history');
     else if (commits === 'none') terminal.out('Verified: nothing committed before the skip.');
     if (!options.prepare) terminal.out(nextSteps);
+    await lock.untilReported();
   } finally {
+    await lock.release();
     consul.close();
     await Promise.all([connection?.close(), server.close()]);
   }

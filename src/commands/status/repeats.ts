@@ -2,7 +2,7 @@ import { sayOutlook } from '../../agent/plan/outlook-words.ts';
 import { piecesOf } from '../../base/advice.ts';
 import { assess } from '../../cluster/assessment.ts';
 import type { Concern } from '../../cluster/concern.ts';
-import { isHarmless } from '../../cluster/outlook.ts';
+import { isHarmless } from '../../cluster/slot-outlook.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { type Advice, textOf } from '../../domain/hints/hint.ts';
 import { codeOf } from '../../domain/reason.ts';

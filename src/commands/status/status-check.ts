@@ -3,7 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
 import { redact } from '../../base/redact.ts';
 import { assess, type ClusterHealth, healthCodes } from '../../cluster/assessment.ts';
-import { isHarmless } from '../../cluster/outlook.ts';
+import { isHarmless } from '../../cluster/slot-outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';

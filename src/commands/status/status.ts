@@ -3,7 +3,8 @@ import { sayOutlook } from '../../agent/plan/outlook-words.ts';
 import { restartAdvice, sayRestart } from '../../agent/plan/restart-advice.ts';
 import { printable } from '../../base/printable.ts';
 import { assess, concernsBesideOutlook } from '../../cluster/assessment.ts';
-import { isHarmless, onlyStalls, type Outlook, type SlotOutcome, withoutConsul } from '../../cluster/outlook.ts';
+import { type Outlook, withoutConsul } from '../../cluster/outlook.ts';
+import { isHarmless, onlyStalls, type SlotOutcome } from '../../cluster/slot-outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import { ConsulError } from '../../consul/port.ts';
@@ -136,8 +137,8 @@ function memberTable(
   return tableLines({ title: null, columns: names.map(left), rows: [...rows, ...missing] }, fitting);
 }
 
-function failoverHeading({ leader }: Outlook): string {
-  return leader === null ? 'In this failover' : 'If the primary died';
+function failoverHeading({ leader, vacancy }: Outlook): string {
+  return leader === null && vacancy?.answer.kind !== 'keep' ? 'In this failover' : 'If the primary died';
 }
 
 /** The member's part in a failover. */

@@ -30,6 +30,7 @@ import {
 } from './reading.ts';
 import { readReplicationExtras, replicationExtrasToJson } from './replication.ts';
 import { readScheduledRestart, scheduledRestartToJson } from './restart.ts';
+import { evidenceToJson, readEvidence } from './server-evidence.ts';
 import { physicalReportToJson, readPhysicalReport, readSlotVerdict, slotVerdictToJson } from './slot-reports.ts';
 import { lsnToJson, mapToJson, optionalLsnToJson, withoutNulls } from './writing.ts';
 
@@ -226,6 +227,7 @@ function readExtras(object: JsonObject, complain: Complain): MemberExtras {
     ...(readsStatusFormat === null ? {} : { readsStatusFormat }),
     ...(formerPrimary === null ? {} : { formerPrimary }),
     ...readReplicationExtras(object, complain),
+    ...readEvidence(object, complain),
     ...(consumers.size === 0 ? {} : { consumers }),
     ...(progress === null ? {} : { progress }),
     problems: readStrings(object, 'problems', complain),
@@ -265,6 +267,7 @@ function extrasToJson(extras: MemberExtras): JsonObject {
     reads_status_format: extras.readsStatusFormat ?? null,
     former_primary: extras.formerPrimary === undefined ? null : formerPrimaryToJson(extras.formerPrimary),
     ...replicationExtrasToJson(extras),
+    ...evidenceToJson(extras),
     consumers: extras.consumers === undefined ? null : consumersToJson(extras.consumers),
     progress: extras.progress === undefined ? null : progressToJson(extras.progress),
     problems: extras.problems,

@@ -8,6 +8,7 @@ const restartRisk = 'a restart disconnects clients, and that of a primary interr
 const rebuildRisk = 'data that only the rebuilt member has is lost';
 const promotionRisk = 'any commit that the new primary lacks is lost';
 const secondPrimaryRisk = 'if another server is the primary, two accept writes';
+const switchoverRisk = 'writes are interrupted for a moment';
 const rejoinPage = '"Rejoin the former primary" in the manual';
 
 export const serverSteps = named({
@@ -44,6 +45,10 @@ export const serverSteps = named({
       `${promotionRisk}; if the former primary is still running, two accept writes`,
     ),
 
+  startPatroni: (member: string = '<member>') =>
+    byHand(`start Patroni on ${inProse(member)} unless it is running`, member, 'Patroni may rewind that server'),
+  patroniSwitchover: (candidate: string = '<member>') =>
+    run(shell`patronictl switchover --candidate ${candidate}`, anywhere, switchoverRisk),
   patroniParameter: (scope: string = '<scope>', name: string = '<setting>', value: string = '<value>') =>
     run(shell`patronictl edit-config ${scope} --pg ${name}=${value}`, anywhere),
   patroniUseSlots: (scope: string = '<scope>') =>
@@ -68,7 +73,13 @@ export const serverSteps = named({
     ),
   reinit: (scope: string = '<scope>', member: string = '<member>') =>
     run(shell`slotkeeper reinit ${scope} ${member}`, anywhere, rebuildRisk),
-  switchover: () => run(shell`slotkeeper switchover`, anywhere, 'writes are interrupted for a moment'),
+  /** `candidate` null = the command asks for one. */
+  switchover: (candidate: string | null = null) =>
+    run(
+      candidate === null ? shell`slotkeeper switchover` : shell`slotkeeper switchover --candidate ${candidate}`,
+      anywhere,
+      switchoverRisk,
+    ),
   failover: (scope: string | null = null, candidate: string = '<member>', isPrimaryStopped: boolean = false) =>
     run(
       inScope(

@@ -48,6 +48,7 @@ export const slotReasons = {
     isCopying
       ? 'a subscription is copying a table, and would start that copy again'
       : 'a subscription needs it to finish synchronizing a table, and it is not ready on the standby',
+  last_copy: () => 'the primary has lost this slot, and its consumer can resume on this copy after a switchover',
   not_on_primary: () => 'the primary has no protected slot of this name',
   consumers_own: () =>
     'a consumer created it directly on this standby; no other member has it, and slotkeeper does not change it',

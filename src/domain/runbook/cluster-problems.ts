@@ -16,14 +16,15 @@ const streamLoginFixes = {
 /** Problems of the whole cluster: its leader, Consul and its members. */
 export const clusterProblems = {
   no_leader: {
-    means: 'There is no leader, so the cluster accepts no writes. The message says why this member cannot take over.',
+    means:
+      'There is no leader. The cluster accepts no writes, unless the primary runs without its agent. The message says why this member cannot take over.',
     byItself:
       'With `ha: manage`, a member takes over as soon as one is eligible. In the other modes slotkeeper promotes nothing.',
     toDo: ({ mode }) => {
-      if (mode === 'manage')
-        return hint`start the last leader; if it is lost, ${example.failover()} with the member and the options that \`slotkeeper status\` prints`;
-      if (mode === 'beside') return hint`start the last leader; if it is lost, ${example.patroniFailover()}`;
-      return hint`start the last leader; if it is lost, make sure that it is stopped, then ${example.promote('the standby that status names')}`;
+      const first = 'follow the hint of `slotkeeper status`, which knows what still runs; if the last leader is lost';
+      if (mode === 'manage') return hint`${first}, ${example.failover()} with the member and the options printed there`;
+      if (mode === 'beside') return hint`${first}, ${example.patroniFailover()}`;
+      return hint`${first}, make sure that it is stopped, then ${example.promote('the standby that status names')}`;
     },
     also: hint`If the cluster is paused, ${example.resume()}.`,
     over: '`slotkeeper list` shows a leader.',

@@ -93,6 +93,12 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
       '`ignore_slots` or `failover_slots.synchronize_slot_names` leaves this slot out, so the next failover loses it. This raises no alert.',
     toDo: 'To protect the slot, declare it with the command in the message. A declaration overrides both settings.',
   },
+  last_copy: {
+    means:
+      'The primary has lost the slot, but this standby has a copy that starts early enough. The consumer loses nothing if this standby becomes the primary.',
+    byItself: 'The agent keeps the copy until the slot is recreated. It retains WAL meanwhile.',
+    toDo: 'Stop the consumer, and switch over to this standby soon. Do not recreate the slot before that.',
+  },
   not_on_primary: {
     means: 'The slot exists on this standby, but not on the primary.',
     byItself: 'The agent drops it if slotkeeper created it.',

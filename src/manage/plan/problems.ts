@@ -1,5 +1,4 @@
-import { rescueHint } from '../../cluster/rescue-words.ts';
-import { rescueIn } from '../../cluster/rescue.ts';
+import { managedHint } from '../../cluster/rescue-words.ts';
 import type { ActionKind } from '../../domain/action.ts';
 import type { Key, Member } from '../../domain/cluster.ts';
 import type { DiskState } from '../../domain/disk.ts';
@@ -254,8 +253,7 @@ function vacancyProblems(view: View): readonly Problem[] {
 
 /** Every member gives the same advice, so that an operator promotes the furthest one. */
 function rescueFix({ consul: { keys }, self }: View): Advice | null {
-  const rescue = keys === null ? null : rescueIn(keys);
-  return rescue === null ? null : rescueHint(rescue, self.scope);
+  return keys === null ? null : managedHint(keys, self.scope);
 }
 
 function pauseProblems(view: View): readonly Problem[] {

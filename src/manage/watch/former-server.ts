@@ -3,7 +3,7 @@ import { equal } from '../../base/equal.ts';
 import type { LeaseEvent } from '../../domain/lease.ts';
 import { sqlstate } from '../../postgres/connection/sqlstate.ts';
 import type { WitnessPort } from '../../postgres/managed-port.ts';
-import { isRejection, ServerError } from '../../postgres/port.ts';
+import { ServerError } from '../../postgres/port.ts';
 import type { View } from '../../turn/view.ts';
 import { type FormerServer, formerServerToAsk } from '../view/former-leader.ts';
 import { attempt } from './attempt.ts';
@@ -27,7 +27,7 @@ export function askFormerServer(
     try {
       return (await witness.primaryAt(address, signal)) === systemIdentifier;
     } catch (error) {
-      if (error instanceof ServerError && isRejection(error)) return isFullOrStopping(error) ? true : null;
+      if (error instanceof ServerError && error.sqlstate !== null) return isFullOrStopping(error) ? true : null;
       if (error instanceof ServerError && error.trouble === 'not_running') return false;
       throw error;
     }

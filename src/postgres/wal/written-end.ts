@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Lsn } from '../../domain/lsn.ts';
+import { trailingZeroBytes } from '../../domain/server-evidence.ts';
 import { walFilesIn, walFileStart, walFileTimeline } from '../files/data-directory.ts';
 
 /** `XLogLongPageHeaderData`: its size, and where it has the page's address and the page size. */
@@ -17,9 +18,6 @@ export async function writtenEnd(folder: string, timeline: number): Promise<Lsn 
   }
   return null;
 }
-
-/** More than the zeros with which a record usually ends, and less than the smallest transaction. */
-const trailingZeroBytes = 64n;
 
 /** `writtenEnd`, rounded up so that it includes the last record; null = unknown. */
 export async function walReach(folder: string, timeline: number): Promise<Lsn | null> {

@@ -1,6 +1,6 @@
 import { assessmentOfView, outlookOfView } from '../../agent/plan/outlook.ts';
 import { healthCodes } from '../../cluster/assessment.ts';
-import type { SlotOutcome } from '../../cluster/outlook.ts';
+import type { SlotOutcome } from '../../cluster/slot-outlook.ts';
 import { type Metric, single } from './metric.ts';
 
 const outcomes: readonly SlotOutcome[] = ['goes_on', 'repeats', 'gap', 'lost'];

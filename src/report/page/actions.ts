@@ -1,7 +1,9 @@
 import { type RestartAdvice, restartAdviceNow } from '../../agent/plan/restart-advice.ts';
 import { listed } from '../../base/listed.ts';
 import { configIn, documentOf, isPausedIn } from '../../cluster/config.ts';
-import { isHarmless, outlookOf, type StandbyOutlook } from '../../cluster/outlook.ts';
+import { outlookOf } from '../../cluster/outlook.ts';
+import { isHarmless } from '../../cluster/slot-outlook.ts';
+import type { StandbyOutlook } from '../../cluster/standby-outlook.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { html, type Html, type Part } from './html.ts';

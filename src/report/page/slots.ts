@@ -1,6 +1,7 @@
 import { sizeText } from '../../base/size.ts';
 import { currentStatus } from '../../cluster/members.ts';
-import { outlookOf, type SlotOutlook } from '../../cluster/outlook.ts';
+import { outlookOf } from '../../cluster/outlook.ts';
+import type { SlotOutlook } from '../../cluster/slot-outlook.ts';
 import { membersInTable, type SlotCell, slotTableOf } from '../../cluster/slot-table.ts';
 import { verdictWords } from '../../domain/check.ts';
 import { leaderName } from '../../domain/cluster.ts';

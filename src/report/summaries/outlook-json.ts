@@ -1,6 +1,7 @@
 import { sayOutlook } from '../../agent/plan/outlook-words.ts';
 import { redact } from '../../base/redact.ts';
-import type { Outlook, SlotOutlook } from '../../cluster/outlook.ts';
+import type { Outlook } from '../../cluster/outlook.ts';
+import type { SlotOutlook } from '../../cluster/slot-outlook.ts';
 import { textOf } from '../../domain/hints/hint.ts';
 import { codeOf, type Reason, sentenceOf } from '../../domain/reason.ts';
 

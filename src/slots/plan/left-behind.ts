@@ -16,13 +16,13 @@ import { isConfiguredByOthers, siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 import { isConsumersOwn } from '../view/cluster-slots.ts';
 import { excludedBecause } from '../view/exclusion.ts';
+import { isLastCopy, isUsableLastCopy } from '../view/last-copy.ts';
 import { isCascade } from '../view/native.ts';
 import { wantedPhysicalSlots } from '../view/physical-slots.ts';
 import { isForMembersElsewhere, isOwnSlot, usersOf } from '../view/slot-users.ts';
 import { followedTableSyncs, hasTableWorker } from '../view/table-syncs.ts';
 import { isSynchronisedHere } from './native.ts';
 import { handMadeMemberSlots, holdsXmin } from './physical-slots.ts';
-import { isLastCopy } from './standby-slots.ts';
 
 /** Within this time after a promotion, clients have returned and Patroni has advanced its slots. */
 const settledAfterMs = 30_000;
@@ -100,6 +100,8 @@ function logicalBecause(view: View, look: ServerLook, slot: LogicalSlot): string
   if (look.role === 'primary' || keys === null || slot.synced || isTemplateName(slot.name)) return null;
   if (currentStatus(keys)?.extras?.logical.has(slot.name) === true && excludedBecause(view) === null) return null;
   if (invalidationOf(slot) !== null || isConsumersOwn(view.ledger, look, slot)) return null;
+  // The report of the loss names this copy as the way back.
+  if (isUsableLastCopy(view, slot)) return null;
   if (isIgnored(view.config, slot)) {
     const onPrimary = keys.members.get(leaderName(keys) ?? '')?.value?.slots.get(slot.name)?.position ?? null;
     return isFromBeforePromotion(view, slot.confirmedFlushLsn, onPrimary)

@@ -26,7 +26,6 @@ import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Method } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { mandateOf } from '../../turn/mandate.ts';
 import {
   configOf,
   findSlot,
@@ -46,12 +45,12 @@ import { lossOf } from '../view/decodable.ts';
 import { lastDropOf } from '../view/drop-records.ts';
 import { excludedBecause } from '../view/exclusion.ts';
 import { belongsTo } from '../view/incarnation.ts';
+import { isLastCopy } from '../view/last-copy.ts';
 import { mayRestartFor, methodsOf } from '../view/method.ts';
 import { isReadDue } from '../view/reads.ts';
 import { invalidSlots, isConfigCurrent } from '../view/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../view/slot-memory.ts';
 import { isStalled, mayNeedRepair, needsSecondAdvance, staysAhead } from '../view/stalled.ts';
-import { followsRemoteSlots, standbyClusterOf } from '../view/standby-cluster.ts';
 import { templateFor } from '../view/templates.ts';
 import { damageOf, isStillItsConsumers } from '../view/verdict.ts';
 import { hasRoom } from './budget.ts';
@@ -249,13 +248,6 @@ function dropLeftovers(view: View, look: ServerLook, followed: readonly Followed
     .filter((slot) => !isTemplateName(slot.name) && !isConsumersOwn(view.ledger, look, slot))
     .filter((slot) => !isLastCopy(view, slot))
     .map((slot) => dropLeftover(view, slot));
-}
-
-/** The last copy of a slot that the primary lost may be all that is left of it. A slot that nobody has asked to protect is no copy. */
-export function isLastCopy(view: View, { name }: LogicalSlot): boolean {
-  const isKept = !mandateOf(view.self).choosesUpstream || standbyClusterOf(view) === null || followsRemoteSlots(view);
-  const lost = isKept ? currentStatus(view.consul.keys)?.extras?.lost.get(name) : undefined;
-  return lost !== undefined && (lost.wasUnprotected !== true || view.config?.slots.has(name) === true);
 }
 
 /**

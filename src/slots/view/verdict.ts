@@ -30,6 +30,7 @@ import { unprovenBecause, withEvidence } from './evidence.ts';
 import { excludedBecause } from './exclusion.ts';
 import { supersededBecause } from './former-primary.ts';
 import { otherSlotBecause } from './incarnation.ts';
+import { isUsableLastCopy } from './last-copy.ts';
 import { mayRestartFor, methodOf, whyNoRestart } from './method.ts';
 import { nativeVerdict } from './native.ts';
 import { undecodableWith } from './output-plugins.ts';
@@ -155,9 +156,7 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
     if (isTransient(slot) || isTemplateName(slot.name) || isIgnored(configOf(view), slot)) continue;
     // This server was the primary until now, and the last `status` may be older than the slot.
     if (isStillItsConsumers(view, look)) continue;
-    const isOwn = isConsumersOwn(view.ledger, look, slot);
-    const isExcluded = excluded !== null && names.has(slot.name);
-    const reason: Reason = isOwn ? { code: 'consumers_own' } : isExcluded ? excluded : { code: 'not_on_primary' };
+    const reason = orphanedBecause(view, look, slot, names.has(slot.name) ? excluded : null);
     verdicts.push({
       slot: slot.name,
       type: 'logical',
@@ -166,6 +165,13 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
     });
   }
   return [...verdicts, ...declaredPhysical(view, look)];
+}
+
+/** `excluded`: why this standby keeps no copy of a slot that the primary has; null = the primary has no such slot. */
+function orphanedBecause(view: View, look: ServerLook, slot: LogicalSlot, excluded: Reason | null): Reason {
+  if (isConsumersOwn(view.ledger, look, slot)) return { code: 'consumers_own' };
+  if (excluded !== null) return excluded;
+  return isUsableLastCopy(view, slot) ? { code: 'last_copy' } : { code: 'not_on_primary' };
 }
 
 function declaredPhysical(view: View, look: ServerLook): SlotVerdict[] {

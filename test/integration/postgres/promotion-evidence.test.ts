@@ -16,10 +16,10 @@ import { dirname, join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { refuseRunningUpstream } from '../../../src/commands/promote/other-primary.ts';
 import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
+import { askServer } from '../../../src/postgres/monitor/ask-server.ts';
 import { openFiles } from '../../../src/slots/postgres/sql/open-catalogs.ts';
 import { writeOwned } from '../../sandbox/base-backup.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
@@ -500,12 +500,10 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
   });
 
   test('a primary in a smart shutdown still counts as running', async () => {
-    const look = await lookAt(standby, ({ receiver }) => receiver !== null);
     await primary.withClient(async () => {
       signalProcess((await primary.postmasterPid())!, 'SIGTERM');
-      const answer = () =>
-        refuseRunningUpstream(look, { database: 'postgres', credentials: superuser }, never).catch(() => 'admitted');
-      await expect.poll(answer, { timeout: 20_000 }).toEqual([{ host: '127.0.0.1', port: primary.port }]);
+      const answer = () => askServer({ host: '127.0.0.1', port: primary.port, database: 'postgres' }, superuser, never);
+      await expect.poll(answer, { timeout: 20_000 }).toEqual({ kind: 'error' });
     });
   });
 });

@@ -70,7 +70,7 @@ export function callOperator(world: LeadWorld, patienceMs: number): Operator {
  * alive until its session ends, so a command may name it; `status` must then print one that works.
  */
 function isPreliminary(world: LeadWorld, { step, candidate }: Rescue): boolean {
-  return step === 'resume' || (candidate !== null && world.member(candidate.member).agent === null);
+  return step === 'resume' || (candidate !== null && world.member(candidate.name).agent === null);
 }
 
 /** The command that ends the last hint, or that only its risk follows. */
@@ -107,10 +107,10 @@ function run(world: LeadWorld, keys: ClusterKeys, command: string, rescue: Rescu
     ...(command.includes('--primary-stopped') ? ({ force: true, isPrimaryStopped: true } as const) : { force: false }),
   };
   const isComplete = world.members.every(({ name }) =>
-    rescue.holders.some(({ member, end }) => member === name && end),
+    rescue.holders.some((holder) => holder.name === name && holder.end),
   );
   // The furthest of all members has every commit. Otherwise the hint has said that some may be lost.
-  if (rescue.lacks !== 'none' && !(isComplete && rescue.holders[0]?.member === candidate)) world.writers.forgive();
+  if (rescue.lacks !== 'none' && !(isComplete && rescue.holders[0]?.name === candidate)) world.writers.forgive();
   world.putByHand(simKeys.failover, encodeFailover(request));
   const refusal = impossibleBecause(request, keys, configIn(keys));
   return refusal === null ? null : `${command}: ${refusal}`;

@@ -1,5 +1,6 @@
 import { outlookOfView } from '../../../src/agent/plan/outlook.ts';
-import { isHarmless, type Outlook } from '../../../src/cluster/outlook.ts';
+import type { Outlook } from '../../../src/cluster/outlook.ts';
+import { isHarmless } from '../../../src/cluster/slot-outlook.ts';
 import type { Random } from '../random.ts';
 import type { LeadScene } from './lead-scenes.ts';
 import type { LeadMember, LeadWorld } from './lead-world.ts';

@@ -59,6 +59,25 @@ describe('hints that restart, promote or rebuild a member, with ha: manage', () 
     expect(await protectedPair(cluster())).toEqual([standby, leader]);
   });
 
+  test('a paused primary without its agent is kept, and a forced failover is refused', async () => {
+    const [leader, standby] = await protectedPair(cluster());
+    await slotkeeper(leader, 'pause', '--wait');
+    await leader.agent.stop();
+    await followHint(cluster(), {
+      steps: ['startAgent'],
+      at: standby.name,
+      subject: 'leader',
+      first: async () => {
+        expect(await slotkeeper(standby, 'status')).not.toMatch(/cannot write|slotkeeper failover/);
+        const forced = slotkeeper(standby, 'failover', '--candidate', standby.name, '--primary-stopped', '--force');
+        await expect(forced).rejects.toThrow(`${leader.name} is running as the primary`);
+      },
+      take: { startAgent: () => leader.agent.start() },
+    });
+    await slotkeeper(leader, 'resume', '--wait');
+    expect(await protectedPair(cluster())).toEqual([leader, standby]);
+  });
+
   test('gate_waits: without strict mode, commits and consumers continue without the standby', async () => {
     await set(
       'synchronous_mode=true',

@@ -4,16 +4,17 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { assess } from '../../../src/cluster/assessment.ts';
 import type { Step } from '../../../src/domain/hints/hint.ts';
 import type { SandboxMember } from '../../sandbox/cluster.ts';
+import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { slotsOn, timeoutMs, verdictIn } from '../../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
-import { followHint } from '../../support/hints/follow.ts';
-import { consume } from '../../support/hints/rows.ts';
+import { followHint, outputOf, untilFinding } from '../../support/hints/follow.ts';
+import { consume, markRow, orders } from '../../support/hints/rows.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
 import { startBeside } from '../../support/patroni/beside.ts';
 import { typeWithPatronictl } from '../../support/patroni/ctl.ts';
 import { fetchPatroni, type Patroni } from '../../support/patroni/fetch.ts';
-import { startManager } from '../../support/patroni/managers.ts';
+import { managerOf, startManager } from '../../support/patroni/managers.ts';
 import { agentKeys } from '../../support/verdict/reports.ts';
 
 describe('hints beside Patroni', () => {
@@ -26,6 +27,7 @@ describe('hints beside Patroni', () => {
   });
   const [alpha, beta] = [(): SandboxMember => cluster().member('alpha'), (): SandboxMember => cluster().member('beta')];
   let patroni: Patroni;
+  const agents = new Map<string, SandboxProcess>();
   const typed = (step: Step): Promise<void> => typeWithPatronictl(cluster().sandbox, patroni, beta(), step);
   const take = { patroniUseSlots: typed, patroniReinit: typed };
   /** `patronictl list` reads the same keys. */
@@ -49,7 +51,7 @@ describe('hints beside Patroni', () => {
     for (const member of [alpha(), beta()]) {
       await startManager(cluster(), member.name, 'patroni');
       await untilWhole(cluster(), ['alpha', member.name]);
-      await startBeside(cluster().sandbox, member);
+      agents.set(member.name, await startBeside(cluster().sandbox, member));
     }
   }, 6 * timeoutMs);
 
@@ -91,5 +93,46 @@ describe('hints beside Patroni', () => {
     });
     await untilWhole(cluster());
     await untilCopyIsReady();
+  });
+
+  test('the primary is kept while only its agent is stopped', async () => {
+    await agents.get('alpha')!.stop();
+    const { advice } = await untilFinding(beta(), 'status');
+    expect(advice).toContain('start the agent on alpha');
+    const { stdout } = await outputOf(beta(), ['status']);
+    expect(stdout).toMatch(/^Do not promote a standby: alpha is running as the primary/);
+    expect(stdout).not.toContain('patronictl failover');
+    await startBeside(cluster().sandbox, alpha());
+    await untilCopyIsReady();
+  });
+
+  test('a stopped standby is started by its Patroni', async () => {
+    await managerOf(beta()).stop();
+    await followHint(cluster(), {
+      steps: ['startPatroni'],
+      at: 'alpha',
+      subject: 'server',
+      take: { startPatroni: () => managerOf(beta()).start() },
+    });
+    await untilWhole(cluster());
+    await untilCopyIsReady();
+  });
+
+  test('a lost slot is recovered from its last copy by a switchover', async () => {
+    // Dropping a slot that is not declared is no loss.
+    await cluster().consul.request('PUT', `/v1/kv/${cluster().keys.config}/slots/orders`, JSON.stringify(orders));
+    await eventually(async () => (await agentKeys(cluster())).status?.value?.extras?.declared?.includes('orders'), {
+      what: 'the leader to read the declaration',
+      timeoutMs,
+    });
+    await markRow(cluster());
+    await alpha().server.query(`select pg_drop_replication_slot('orders')`);
+    await followHint(cluster(), {
+      steps: ['patroniSwitchover'],
+      at: 'beta',
+      subject: 'lost slot',
+      take: { patroniSwitchover: typed },
+    });
+    expect(await untilWhole(cluster())).toBe('beta');
   });
 });

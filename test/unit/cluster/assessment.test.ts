@@ -357,12 +357,12 @@ describe('ha: observe with the primary dead', () => {
     const behind = leaderless.status!.value!.optime - 2_048n;
     const beta = { ...published('beta'), receiveLsn: behind - 4_096n, xlogLocation: behind };
     expect(say({ beta, gamma: { ...published('beta'), state: 'stopped' } })).toContain(
-      "Hint: beta lacks at least 2 kB of the primary's WAL; if possible, first start gamma, which may have more commits; unless",
+      "Hint: if possible, first start gamma, which may have more commits; beta lacks at least 2 kB of the primary's WAL; unless",
     );
   });
 
   test('beside Patroni, advises only patronictl, and no start of an agent that runs', () => {
-    const members = { alpha: aMember('alpha', { state: 'stopping' }), beta: published('beta') };
+    const members = { alpha: aMember('alpha', { state: 'stopped' }), beta: published('beta') };
     const { outlook, concerns } = assess({ ...keysOf(members), patroniCandidates: new Map([['beta', null]]) });
     const hint =
       'Patroni promotes once the primary has stopped; if it does not, run `patronictl failover --candidate beta`' +
@@ -397,13 +397,13 @@ describe('ha: observe with the primary dead', () => {
 
   test('prefers more WAL to a ready slot', () => {
     const ahead = { ...withoutSlot, receiveLsn: 0x6000n };
-    expect(say({ beta: ahead, gamma: published('beta', aStandbyLook()) })).toContain(
+    expect(say({ beta: ahead, gamma: published('beta') })).toContain(
       'beta is the best standby to promote; no slot is ready there',
     );
   });
 
-  test('warns while a standby still streams', () => {
-    expect(say({ beta: published('beta', aStandbyLook()) })).toContain('The primary may still be running: beta still');
+  test('offers no promotion while a standby still streams', () => {
+    expect(say({ beta: published('beta', aStandbyLook()) })).toMatch(/^Do not promote a standby: .* streams from it/);
   });
 
   test('suggests no promotion once a member is a primary', () => {

@@ -20,7 +20,7 @@ const paused = { config: aKey(leadConfig({}, { pause: true })), configText: '{"p
 describe('where no member takes over, status', () => {
   test('names the furthest one, the positions, the loss and one command', () => {
     expect(said(pair(unfit('lags'), unfit('lags', { position: 0x7000n }))).split('Hint: ')[1]).toBe(
-      'if possible, first start alpha, which may have newer commits; ' +
+      'if possible, first start alpha, which may have more commits; ' +
         'gamma (timeline 1, 0/7000) has the most data, before beta (timeline 1, 0/5000); ' +
         "at least 8 kB of the last leader's WAL would be lost; " +
         'make sure that no primary is running, also on alpha, then run `slotkeeper failover --candidate gamma`. ' +
@@ -42,7 +42,7 @@ describe('where no member takes over, status', () => {
       sync: aKey({ leader: 'alpha', standbys: ['gamma'] }),
       config: aKey(leadConfig({ synchronousMode: true })),
     };
-    expect(rescueIn(pair(unfit('lags'), unfit('lags'), synchronous))?.candidate?.member).toBe('gamma');
+    expect(rescueIn(pair(unfit('lags'), unfit('lags'), synchronous))?.candidate?.name).toBe('gamma');
   });
 
   test('counts as lost what a member that cannot lead has beyond the last report', () => {
@@ -71,9 +71,13 @@ describe('where no member takes over, status', () => {
     );
   });
 
-  test('begins with the sign that a primary without an agent is running', () => {
-    const keys = keysOf({ beta: bidding('beta', unfit('not_taken_over')) }, { terms: null, status: null });
-    expect(said(keys)).toContain('Hint: a primary may be running, since WAL still streams to beta');
+  test('prints no failover beside a primary without an agent', () => {
+    const beta = bidding('beta', unfit('not_taken_over'));
+    const heard = new Map([['old.test:5432', 'primary']] as const);
+    const fed = { ...beta, value: { ...beta.value!, extras: { ...beta.value!.extras!, heard } } };
+    const told = said(keysOf({ beta: fed }, { terms: null, status: null }));
+    expect(told).toContain('Hint: start an agent beside old.test:5432');
+    expect(told).not.toMatch(/slotkeeper failover|cannot write/);
   });
 
   test('advises no restore while a cluster is about to be created', () => {

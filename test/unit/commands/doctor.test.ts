@@ -6,7 +6,7 @@ import { forRejoin, warning } from '../../../src/commands/doctor/failover/member
 import { skippedIn } from '../../../src/commands/doctor/skipped.ts';
 import { findingsOf } from '../../../src/commands/doctor/upkeep-checkup.ts';
 import type { Member } from '../../../src/domain/cluster.ts';
-import { textOf } from '../../../src/domain/hints/hint.ts';
+import { stepsOf, textOf } from '../../../src/domain/hints/hint.ts';
 import { step } from '../../../src/domain/hints/steps.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { startRest } from '../../support/rest.ts';
@@ -21,6 +21,7 @@ import {
   nowMs,
   sessionOf,
   someKeys,
+  systemIdentifier,
 } from '../../support/turns.ts';
 import { plain } from './some-cluster.ts';
 
@@ -118,11 +119,15 @@ describe('this server', () => {
     expect(findings).toMatchObject([{ state: 'error', found: what }]);
   });
 
+  const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
+  const findingsWhenStopped = (role: 'primary' | 'standby', timeline: number | null, keys = someKeys()) => {
+    const stoppedData = { role, systemIdentifier, timeline, end: timeline === null ? null : 0x5000n };
+    const local = { ...aView('beta').local, trouble: 'not_running', contact, stoppedData } as const;
+    return examine(turnOf('beta', keys, { view: { local } }), never);
+  };
+
   it('that does not answer is an error, with what to do about it', async () => {
-    const local = { ...aView('beta').local, trouble: 'not_running' } as const;
-    const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
-    const turn = aTurn('beta', { view: { local: { ...local, contact } } });
-    const findings = await examine(turn, never, undefined, null, { isStandby: true, timeline: 1 });
+    const findings = await findingsWhenStopped('standby', 1);
     expect(about(findings, 'server')).toEqual({
       member: 'beta',
       subject: 'server',
@@ -133,42 +138,18 @@ describe('this server', () => {
     expect(about(findings, 'wal_level')).toBeUndefined();
   });
 
-  const adviceWhenStopped = async (timeline: number | null, others: Record<string, Partial<Member>>) => {
-    const members = new Map(someKeys().members);
-    const alpha = members.get('alpha')!;
-    for (const [name, over] of Object.entries(others))
-      members.set(name, { ...alpha, value: { ...alpha.value!, ...over } });
-    const contact = { kind: 'broken', sinceMs: nowMs, why: 'connect ECONNREFUSED' } as const;
-    const local = { ...aView('beta').local, trouble: 'not_running', contact } as const;
-    const turn = turnOf('beta', someKeys({ members }), { view: { local } });
-    const findings = await examine(turn, never, undefined, null, { isStandby: false, timeline });
-    return textOf(about(findings, 'server')?.fix ?? null);
-  };
-
-  it.each([
-    [1, 2, /^do not start it as it is: the last primary is alpha.*copy its data directory.*rejoin beta/],
-    [2, 1, /^decide first.*timeline 2 here, 1 on alpha.*copy this data directory, and rejoin beta/],
-    [2, 2, /^decide first/],
-    [null, 2, /^decide first.*timeline unknown here/],
-  ])('that is stopped is given up only for a later timeline: %s here, %s there', async (own, timeline, advice) => {
-    expect(await adviceWhenStopped(own, { alpha: { timeline } })).toMatch(advice);
+  it.each([1, 2, null])("that has a primary's data of timeline %s is never started beside the leader", async (own) => {
+    const { fix = null } = about(await findingsWhenStopped('primary', own), 'server') ?? {};
+    expect(textOf(fix)).toMatch(/^do not start it as it is, because alpha is running.*copy its data directory/);
+    expect(stepsOf(fix).map(({ name }) => name)).toEqual(['rejoin']);
   });
 
-  it.each([
-    [{ timeline: 3 }, /^do not start it as it is: the last primary is gamma/],
-    [{ timeline: null }, /^decide first.*timeline 2 here, unknown on gamma/],
-    [{ timeline: 3, state: 'stopped' }, /^decide first.*timeline 2 here, 3 on gamma/],
-    [{ timeline: 2, state: 'stopped' }, /^decide first.*timeline 2 here, 2 on gamma, 1 on alpha\)/],
-    [{ timeline: 2, role: 'replica' }, /^decide first.*timeline 2 here, 1 on alpha\)/],
-    [{ timeline: 3, role: 'replica' }, /^decide first.*timeline 2 here, 3 on gamma/],
-  ] as const)('that is stopped is compared with the member on the latest timeline: %o', async (gamma, advice) => {
-    expect(await adviceWhenStopped(2, { alpha: { timeline: 1 }, gamma })).toMatch(advice);
-  });
-
-  it('that is stopped says what else it takes to keep a server on an earlier timeline', async () => {
-    const advice = await adviceWhenStopped(2, { alpha: { timeline: 1 } });
-    expect(advice).toContain('Do the same for each standby that has followed a server that you give up');
-    expect(advice).toContain('leads only after the steps in `slotkeeper explain older_timeline`');
+  it('that is stopped is compared with a stopped rival, also by its own reading of its data', async () => {
+    const members = new Map([['alpha', aKey(aMember('alpha', { state: 'stopped' }), { session: sessionOf('alpha') })]]);
+    const findings = await findingsWhenStopped('primary', 2, someKeys({ leader: null, members }));
+    expect(textOf(about(findings, 'server')?.fix ?? null)).toMatch(
+      /^decide first which data to keep: beta \(timeline 2, 0\/5000\) and alpha \(timeline 1, .*To keep beta: start PostgreSQL on beta.*explain older_timeline/,
+    );
   });
 
   it('without a running agent, and without a session for one', async () => {

@@ -1,5 +1,4 @@
 import * as z from 'zod';
-import type { Lsn } from '../../../domain/lsn.ts';
 import type { PendingRestart } from '../../../domain/managed.ts';
 import { nothing, oneRow, rowsOf, type Statement } from '../../../postgres/connection/statement.ts';
 
@@ -9,18 +8,6 @@ export function isInRecovery(): Statement<boolean> {
     text: 'SELECT pg_catalog.pg_is_in_recovery() AS standby',
     values: [],
     read: (rows) => oneRow(z.object({ standby: z.boolean() }))(rows).standby,
-  };
-}
-
-/** The end of a standby's WAL, replayed or not; null = the server is a primary. */
-export function standbyPosition(): Statement<Lsn | null> {
-  return {
-    verb: 'read the position of a standby',
-    text: `
-SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN
-    (GREATEST(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn(), '0/0') - '0/0')::text END AS position`,
-    values: [],
-    read: (rows) => oneRow(z.object({ position: z.string().transform(BigInt).nullable() }))(rows).position,
   };
 }
 

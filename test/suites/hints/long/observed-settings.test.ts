@@ -48,7 +48,7 @@ describe('hints after a failover of three members, with ha: observe', () => {
     await alpha!.server.stop();
     await beta!.server.promote();
     await untilLeads(cluster(), 'beta');
-    expect((await untilFinding(beta!, 'server')).advice).toContain('it is a former primary, so do not start it');
+    expect((await untilFinding(beta!, 'server')).advice).toMatch(/do not start it/);
     await followHint(cluster(), {
       steps: ['repoint', 'reloadServer'],
       at: 'beta',

@@ -1,0 +1,108 @@
+import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
+import type { Advice } from '../domain/hints/hint.ts';
+import { type Lsn, minLsn } from '../domain/lsn.ts';
+import { codeOf, type Reason } from '../domain/reason.ts';
+import type { SlotVerdict } from '../domain/slot.ts';
+import type { TableSync } from '../domain/table-sync.ts';
+import { currentStatus } from './members.ts';
+import { slotFix } from './outlook-fixes.ts';
+import { columnOf, lastSlotsOf } from './slot-table.ts';
+import { muchBytes, receivedBy } from './standby-position.ts';
+import { hasTableSync, runningTableSyncs } from './table-syncs.ts';
+
+/**
+ * What a failover means for a slot's consumer. It goes on, with its last changes twice at most; it gets much of the past again;
+ * it may miss changes; or its slot is gone.
+ */
+export type SlotOutcome = 'goes_on' | 'repeats' | 'gap' | 'lost';
+
+export interface SlotOutlook {
+  readonly slot: string;
+  readonly outcome: SlotOutcome;
+  /** The standby for which this holds. */
+  readonly on: string;
+  /** Null = it goes on. */
+  readonly reason: Reason | null;
+  /** What an operator can do about it; null = nothing known helps but time. */
+  readonly fix: Advice | null;
+  /** The slot usually ends within seconds, so its outcome does not affect the health yet. */
+  readonly isBrief?: true;
+}
+
+/** Whether the consumer would only wait for a standby list. Its outcome is `gap`, the nearest of the published ones. */
+export function onlyStalls({ reason }: Pick<SlotOutlook, 'reason'>): boolean {
+  const code = reason === null ? null : codeOf(reason);
+  return code === 'gate_blocks' || code === 'gate_awaits_primary';
+}
+
+const fates = {
+  goes_on: 'would survive',
+  repeats: 'would resend many changes',
+  gap: 'might miss changes',
+  lost: 'would be lost',
+} as const;
+
+/** What would happen to the slot, as the predicate of a sentence. */
+export function fateOf(found: SlotOutlook): string {
+  return onlyStalls(found) ? 'would deliver nothing' : fates[found.outcome];
+}
+
+/** Whether the consumer of the slot misses nothing. */
+export function isHarmless({ outcome }: SlotOutlook): boolean {
+  return outcome === 'goes_on' || outcome === 'repeats';
+}
+
+/** What would happen to each consumer's slot if this member were promoted. */
+export function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[] {
+  const member = keys.members.get(name)?.value ?? null;
+  if (member?.state !== 'running') return [];
+  const last = lastSlotsOf(keys, member);
+  const status = last === null ? currentStatus(keys) : (keys.status?.value ?? null);
+  const { verdictOn } = columnOf(keys, name);
+  const primary = keys.members.get(leaderName(keys) ?? '')?.value ?? null;
+  const unprotected = [...(status?.extras?.unprotected.keys() ?? [])].map((slot) =>
+    outlookFor(slot, name, primary?.slots.get(slot) ?? null, null),
+  );
+  // A standby cannot resend WAL that it lacks.
+  const received = receivedBy(keys, name, member);
+  // A slot that PostgreSQL has invalidated is already lost.
+  const followed = [...(status?.extras?.logical ?? [])]
+    .filter(([, { invalidation }]) => invalidation === null)
+    .map(([slot]) =>
+      outlookFor(slot, name, verdictOn(slot, 'logical'), minLsn(status?.slots.get(slot) ?? 0n, received)),
+    );
+  const tableSyncs = runningTableSyncs(status).map(([slot, sync]) => tableSyncOutlook(slot, name, sync, member));
+  const problems = member.extras?.problems ?? [];
+  return [...unprotected, ...followed, ...tableSyncs]
+    .map((found) => (isHarmless(found) ? found : { ...found, fix: slotFix(found, problems) }))
+    .sort((a, b) => (a.slot < b.slot ? -1 : 1));
+}
+
+function tableSyncOutlook(slot: string, on: string, { stage }: TableSync, member: Member): SlotOutlook {
+  const known = { slot, on, fix: null };
+  if (stage === 'copying') return { ...known, outcome: 'repeats', reason: { code: 'table_sync', isCopying: true } };
+  if (hasTableSync(member, slot)) return { ...known, outcome: 'goes_on', reason: null };
+  const reason: Reason = { code: 'table_sync', isCopying: false };
+  return { ...known, outcome: 'lost', reason, ...(stage === 'overdue' ? {} : { isBrief: true }) };
+}
+
+/** `confirmed`: the consumer's position on the primary, as far as the standby has that WAL. */
+function outlookFor(slot: string, on: string, found: SlotVerdict | null, confirmed: Lsn | null): SlotOutlook {
+  const as = (outcome: SlotOutcome, reason: Reason | null): SlotOutlook => ({ slot, outcome, on, reason, fix: null });
+  if (found === null) return as('lost', { code: 'not_here', cause: null });
+  const { verdict, position } = found;
+  switch (verdict.kind) {
+    case 'ready': {
+      const behind = (confirmed ?? 0n) - (position ?? 0n);
+      return behind > muchBytes ? as('repeats', { code: 'far_behind', bytes: behind }) : as('goes_on', null);
+    }
+    case 'ahead':
+      return as('gap', verdict.reason);
+    case 'not_ready':
+      return as(position === null || codeOf(verdict.reason) === 'past_wal_limit' ? 'lost' : 'gap', verdict.reason);
+    case 'lost':
+    case 'orphan':
+    case 'unprotected':
+      return as('lost', verdict.reason);
+  }
+}

@@ -1,0 +1,58 @@
+import type { MemberExtras } from '../../domain/cluster.ts';
+import { type Heard, heardKinds, type StoppedData } from '../../domain/server-evidence.ts';
+import {
+  type Complain,
+  describe,
+  type JsonObject,
+  lsnField,
+  objectField,
+  readMap,
+  textField,
+  timelineField,
+} from './reading.ts';
+import { mapToJson, optionalLsnToJson, withoutNulls } from './writing.ts';
+
+type Evidence = Pick<MemberExtras, 'heard' | 'stoppedData'>;
+
+/** `heard` and `stopped_data` in slotkeeper's part of a member key. */
+export function readEvidence(extras: JsonObject, complain: Complain): Evidence {
+  const heard = readMap(objectField(extras, 'heard', complain, 'slotkeeper'), 'slotkeeper.heard', (value, _, place) => {
+    const kind: Heard | undefined = heardKinds.find((each) => each === value);
+    if (kind === undefined) complain(place, describe(value), `one of ${heardKinds.join(', ')}`);
+    return kind ?? null;
+  });
+  const stoppedData = readStoppedData(objectField(extras, 'stopped_data', complain, 'slotkeeper'), complain);
+  return { ...(heard.size === 0 ? {} : { heard }), ...(stoppedData === null ? {} : { stoppedData }) };
+}
+
+function readStoppedData(object: JsonObject | null, complain: Complain): StoppedData | null {
+  if (object === null) return null;
+  const place = 'slotkeeper.stopped_data';
+  const role = textField(object, 'role', complain, place);
+  if (role !== 'primary' && role !== 'standby' && role !== 'none') {
+    complain(place, 'incomplete', 'an object whose role is primary, standby or none');
+    return null;
+  }
+  return {
+    role: role === 'none' ? null : role,
+    systemIdentifier: textField(object, 'system_identifier', complain, place),
+    timeline: timelineField(object, 'timeline', complain, place),
+    end: lsnField(object, 'end', complain, place),
+  };
+}
+
+export function evidenceToJson({ heard, stoppedData }: Evidence): JsonObject {
+  return withoutNulls({
+    heard: heard === undefined ? null : mapToJson(heard, (kind) => kind),
+    stopped_data: stoppedData === undefined ? null : stoppedDataToJson(stoppedData),
+  });
+}
+
+function stoppedDataToJson({ role, systemIdentifier, timeline, end }: StoppedData): JsonObject {
+  return withoutNulls({
+    role: role ?? 'none',
+    system_identifier: systemIdentifier,
+    timeline,
+    end: optionalLsnToJson(end),
+  });
+}

@@ -1,0 +1,81 @@
+import { describe, expect, test } from 'vitest';
+import type { SandboxMember } from '../../sandbox/cluster.ts';
+import { timeoutMs, untilLeads, untilReady, untilSlots } from '../../support/cluster-state.ts';
+import { memberSlots, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
+import { findingsOn, followHint, outputOf } from '../../support/hints/follow.ts';
+import { untilLost } from '../../support/hints/observed.ts';
+import { untilProtected } from '../../support/hints/protected.ts';
+import { markRow, onlyPrimary, orders, runningPrimaries } from '../../support/hints/rows.ts';
+
+describe('the advice of the ranking, with ha: observe', () => {
+  const cluster = useCluster({ major: 17, members: twoStandbys });
+  const member = (name: string): SandboxMember => cluster().member(name);
+  const standbys = ['beta', 'gamma'];
+
+  test('a primary without its agent is kept', async () => {
+    await cluster().configure({ slots: { ...memberSlots(cluster()), orders } });
+    await cluster().startAgents();
+    for (const name of standbys) await untilProtected(cluster(), 'alpha', name);
+    await member('alpha').agent.stop();
+    await followHint(cluster(), {
+      steps: ['startAgent'],
+      at: 'beta',
+      subject: 'leader',
+      first: (advice) => Promise.resolve(expect(advice).not.toContain('slotkeeper promote')),
+      take: { startAgent: () => member('alpha').agent.start() },
+    });
+    await untilReady(cluster(), ['orders'], standbys, 'alpha');
+  });
+
+  test('a stopped primary with more WAL is started, also if its agent has restarted since', async () => {
+    const alpha = member('alpha');
+    for (const { server } of standbys.map(member)) {
+      await server.alterSystem({ primary_conninfo: '' });
+      await expect.poll(() => server.query('select from pg_stat_wal_receiver'), { timeout: timeoutMs }).toEqual([]);
+    }
+    await markRow(cluster());
+    await alpha.server.stop();
+    await alpha.agent.stop();
+    await alpha.agent.start();
+    await followHint(cluster(), {
+      steps: ['startPrimary'],
+      at: 'beta',
+      subject: 'leader',
+      first: (advice) => Promise.resolve(expect(advice).toMatch(/^start PostgreSQL on alpha.*lacks at least/)),
+      afterwards: async () => {
+        for (const { server } of standbys.map(member)) await server.follow(alpha.server);
+      },
+    });
+    for (const name of standbys) await untilProtected(cluster(), 'alpha', name);
+  });
+
+  test('of two promotions at the same moment one is refused, and that standby is repointed', async () => {
+    await untilSlots(member('beta').server, { has: ['gamma'] });
+    await untilSlots(member('gamma').server, { has: ['beta'] });
+    await member('alpha').server.stop();
+    await member('alpha').agent.stop();
+    const outputs = await Promise.all(standbys.map((name) => outputOf(member(name), ['promote'])));
+    expect(await runningPrimaries(cluster())).toHaveLength(1);
+    const refusals = outputs.filter(({ stderr }) => /is being promoted|is running as the primary/.test(stderr));
+    expect(refusals).toHaveLength(1);
+    const primary = await onlyPrimary(cluster());
+    await untilLeads(cluster(), primary.name);
+    await followHint(cluster(), { steps: ['repoint', 'reloadServer'], at: primary.name, subject: 'stream' });
+    await slotkeeper(primary, 'forget-member', 'alpha');
+  });
+
+  test('a lost slot is recovered from its last copy, which no hint offers to drop', async () => {
+    const primary = await onlyPrimary(cluster());
+    const standby = member(primary.name === 'beta' ? 'gamma' : 'beta');
+    await untilProtected(cluster(), primary.name, standby.name);
+    await primary.server.query(`select pg_drop_replication_slot('orders')`);
+    await untilLost(cluster(), 'orders');
+    await followHint(cluster(), {
+      steps: ['stopPrimary', 'promote'],
+      at: standby.name,
+      subject: 'lost slot',
+      first: async () => expect(JSON.stringify(await findingsOn(standby))).not.toContain('dropOnStandby'),
+    });
+    await untilLeads(cluster(), standby.name);
+  });
+});

@@ -1,0 +1,285 @@
+import { describe, expect, test } from 'vitest';
+import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
+import { assess } from '../../../src/cluster/assessment.ts';
+import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
+import { type Asked, rankingIn } from '../../../src/cluster/known-servers.ts';
+import { promotionCost } from '../../../src/cluster/promotion-cost.ts';
+import { stoppedServerHint } from '../../../src/cluster/way-back.ts';
+import { decodeMember, encodeMember } from '../../../src/consul/codec/member.ts';
+import type { ClusterKeys, Member, MemberExtras } from '../../../src/domain/cluster.ts';
+import { type Advice, stepsOf, textOf } from '../../../src/domain/hints/hint.ts';
+import type { Tenure } from '../../../src/domain/records.ts';
+import type { Heard, StoppedData } from '../../../src/domain/server-evidence.ts';
+import type { Verdict } from '../../../src/domain/slot.ts';
+import { aBid, aTerm, leadConfig } from '../../support/lead.ts';
+import { aKey, aMember, aStandbyLook, aStatus, sessionOf, someKeys, systemIdentifier } from '../../support/turns.ts';
+
+const end = 0x5000n;
+const verdicts = (verdict: Verdict): Member['slots'] =>
+  new Map([['orders', { slot: 'orders', type: 'logical', verdict, position: 0x3000n }]]);
+const ready = verdicts({ kind: 'ready' });
+const missing = verdicts({ kind: 'not_ready', reason: { code: 'not_here', cause: null } });
+const led = (...tenures: readonly (readonly [string, number])[]) =>
+  aKey(tenures.map(([leader, timeline]) => ({ leader, timeline }) as Tenure));
+
+function member(name: string, over: Partial<Member>, extras: Partial<MemberExtras> = {}): Member {
+  return aMember(name, { ...over, extras: { ...aMember(name).extras!, observes: true, ...extras } });
+}
+
+/** A standby whose stream has ended. */
+const standby = (over: Partial<Member> = {}, extras: Partial<MemberExtras> = {}): Member =>
+  member('beta', { replicationState: null, slots: new Map(), lastSlots: ready, ...over }, extras);
+
+const hearing = (heard: Heard, name = 'alpha'): Member =>
+  standby({ replicationState: 'streaming' }, { upstream: null, heard: new Map([[name, heard]]) });
+
+/** A stopped server whose agent has started since. */
+const stopped = (data: Partial<StoppedData> = {}): Member =>
+  member(
+    'alpha',
+    { state: 'stopped', role: 'uninitialized', timeline: null, xlogLocation: null, slots: new Map() },
+    { stoppedData: { role: 'primary', systemIdentifier, timeline: 1, end, ...data } },
+  );
+
+function keysOf(members: Readonly<Record<string, Member>>, over: Partial<ClusterKeys> = {}): ClusterKeys {
+  const keys = Object.entries(members).map(([name, value]) => {
+    const own = { ...value, connUrl: `postgres://${name}.test:5432/postgres` };
+    return [name, aKey(own, { session: sessionOf(name) })] as const;
+  });
+  return someKeys({ leader: null, members: new Map(keys), leaderHistory: led(['alpha', 1]), ...over });
+}
+
+function answerIn(keys: ClusterKeys): string {
+  const { answer } = rankingIn(keys);
+  return answer.kind === 'none' ? 'none' : `${answer.kind} ${answer.server?.name ?? ''}`;
+}
+
+const named = (advice: Advice | null): readonly string[] =>
+  stepsOf(advice).map(({ name, member: on }) => `${name} ${on ?? ''}`.trim());
+const firstSteps = (keys: ClusterKeys): readonly string[] => named(assess(keys).concerns[0]?.fix ?? null);
+
+describe('a primary that is shown to run is kept', () => {
+  test.each<Heard>(['primary', 'wal', 'error'])('without its agent, if a standby has heard %s', (heard) => {
+    const keys = keysOf({ beta: hearing(heard) });
+    expect(answerIn(keys)).toBe('keep alpha');
+    expect(firstSteps(keys)[0]).toBe('startAgent alpha');
+    expect(assess(keys).concerns.flatMap(({ fix }) => named(fix))).not.toContain('promote beta');
+  });
+
+  test('by a stream, until the agent has asked the sender', () => {
+    expect(answerIn(keysOf({ beta: standby({ replicationState: 'streaming' }) }))).toBe('keep alpha');
+    expect(answerIn(keysOf({ beta: hearing('none') }))).toBe('promote beta');
+  });
+
+  test('if only one standby reaches it', () => {
+    expect(answerIn(keysOf({ beta: hearing('none'), gamma: hearing('primary') }))).toBe('keep alpha');
+  });
+
+  test.each(['stopping', 'starting', 'unknown'])('while its agent reports it as %s', (state) => {
+    const keys = keysOf({ alpha: member('alpha', { state }), beta: standby() });
+    expect(answerIn(keys)).toBe('keep alpha');
+    expect(firstSteps(keys)).toEqual([]);
+  });
+
+  test('and the health is a warning only while standbys stream from it', () => {
+    expect(assess(keysOf({ beta: hearing('primary') })).health).toBe('warning');
+    expect(assess(keysOf({ beta: { ...hearing('primary'), replicationState: null } })).health).toBe('critical');
+  });
+
+  test('beside Patroni too', () => {
+    const keys = keysOf({ beta: hearing('primary') }, { patroniCandidates: new Map([['beta', null]]) });
+    expect(sayOutlook(assess(keys).outlook)).not.toMatch(/no leader|patronictl/);
+  });
+
+  test('so that no former primary is started beside it', () => {
+    const keys = keysOf({ alpha: stopped(), gamma: hearing('primary', 'beta') });
+    expect(named(stoppedServerHint(keys, 'alpha'))).not.toContain('startPrimary alpha');
+  });
+
+  test('with ha: manage, so that a forced failover is refused', () => {
+    const request = { leader: null, candidate: 'beta', scheduledAt: null, force: true };
+    const config = leadConfig({}, { pause: true });
+    const refusalAfter = (heard: Heard): string | null => {
+      const bid = aBid({ unfit: 'paused', unfitCode: 'paused' });
+      const beta = aMember('beta', { extras: { ...aMember('beta').extras!, bid, heard: new Map([['alpha', heard]]) } });
+      return impossibleBecause(request, keysOf({ beta }, { terms: aKey([aTerm()]), config: aKey(config) }), config);
+    };
+    expect(refusalAfter('primary')).toMatch(/^failover is not possible: alpha is running as the primary/);
+    expect(refusalAfter('none')).toBeNull();
+  });
+
+  test('unless the cluster has had a later timeline', () => {
+    const keys = keysOf({ alpha: member('alpha', {}, { problems: ['older_timeline'] }), beta: standby() });
+    expect(firstSteps(keys)).toEqual(['stopPrimary alpha']);
+  });
+});
+
+describe('without a primary, the furthest data is named', () => {
+  test('which is that of the stopped primary if the standby lags', () => {
+    const keys = keysOf({ alpha: stopped({ end: end + 2_048n }), beta: standby() });
+    expect(firstSteps(keys)).toEqual(['startPrimary alpha', 'promote beta']);
+    expect(sayOutlook(assess(keys).outlook)).toContain('Only if it cannot start: beta lacks at least 2 kB');
+  });
+
+  test('which is that of the standby after the first half of a switchover', () => {
+    const keys = keysOf({ alpha: stopped({ end: end - 8n }), beta: standby() });
+    expect(firstSteps(keys)).toEqual(['promote beta']);
+    expect(named(stoppedServerHint(keys, 'alpha'))).toEqual(['startPrimary alpha']);
+  });
+
+  test("counting the zeros at the end of a primary's last record as its own", () => {
+    const keys = keysOf({ alpha: stopped({ end: end - 8n }), beta: standby({ lastSlots: missing }) });
+    expect(answerIn(keys)).toBe('start alpha');
+  });
+
+  test('which may be that of a stopped standby', () => {
+    const keys = keysOf({ gamma: stopped({ role: 'standby', end: end + 2_048n }), beta: standby() });
+    expect(firstSteps(keys)[0]).toBe('startStandby gamma');
+  });
+
+  test('after the agent of a standby that answers has been started', () => {
+    const roster = aKey(new Map([['gamma', { connUrl: 'postgres://gamma.test', lastSeenWallMs: null }]]));
+    expect(firstSteps(keysOf({ beta: hearing('standby', 'gamma') }, { roster }))).toEqual([
+      'startAgent gamma',
+      'promote beta',
+    ]);
+  });
+
+  test.each<[string, Partial<StoppedData>]>([
+    ['is gone', { role: null, timeline: null, end: null }],
+    ['belongs to another cluster', { systemIdentifier: '1', end: end + 2_048n }],
+    ['is an older copy', { end: end - 2_048n }],
+  ])("and not a primary's that %s", (_what, data) => {
+    const keys = keysOf({ alpha: stopped(data), beta: standby() });
+    expect(answerIn(keys)).toBe('promote beta');
+    expect(named(stoppedServerHint(keys, 'alpha'))).not.toContain('startPrimary alpha');
+  });
+
+  test('and not that of a primary that another has succeeded', () => {
+    const status = aKey(aStatus({ extras: { ...aStatus().extras!, timeline: 2 } }));
+    const keys = keysOf(
+      { alpha: stopped({ end: 0x9000n }) },
+      { status, leaderHistory: led(['alpha', 1], ['beta', 2]) },
+    );
+    expect(answerIn(keys)).toBe('none');
+    expect(textOf(stoppedServerHint(keys, 'alpha'))).toMatch(/^do not start it as it is, because beta has been/);
+  });
+
+  test('and among equals the one that keeps the slots, then the one that admits the consumers', () => {
+    const refusing = standby({}, { problems: ['consumer_not_admitted'] });
+    expect(answerIn(keysOf({ beta: standby({ lastSlots: missing }), gamma: refusing }))).toBe('promote gamma');
+    expect(answerIn(keysOf({ beta: refusing, gamma: standby() }))).toBe('promote gamma');
+  });
+
+  test('with every rival that has been a primary apart from it', () => {
+    const keys = keysOf({ alpha: stopped(), beta: stopped({ timeline: 2 }), gamma: stopped({ timeline: 2, end: 1n }) });
+    expect(answerIn(keys)).toBe('decide beta');
+    expect(sayOutlook(assess(keys).outlook)).toMatch(/beta \(timeline 2.*gamma \(timeline 2.*alpha \(timeline 1/);
+  });
+
+  test('and beside Patroni, only a paused one leaves the start to an operator', () => {
+    const members = { alpha: stopped({ end: end + 2_048n }), beta: standby() };
+    const patroniCandidates = new Map([['beta', null]]);
+    expect(firstSteps(keysOf(members, { patroniCandidates }))[0]).toBe('startPatroni alpha');
+    const config = aKey(leadConfig({}, { pause: true }));
+    expect(firstSteps(keysOf(members, { patroniCandidates, config }))[0]).toBe('startPrimary alpha');
+  });
+});
+
+describe('beside a leader', () => {
+  const leader = aKey('beta', { modifyIndex: 30, session: sessionOf('beta') });
+  const beta = member('alpha', { timeline: 2 });
+  const fixFor = (keys: ClusterKeys, name: string): readonly string[] =>
+    assess(keys).concerns.flatMap((concern) => (concern.member === name ? named(concern.fix) : []));
+
+  test('a stopped former primary is rejoined, and a stopped standby is started', () => {
+    const keys = keysOf({ beta, alpha: stopped(), gamma: stopped({ role: 'standby' }) }, { leader });
+    expect(fixFor(keys, 'alpha')).toEqual(['rejoin alpha']);
+    expect(fixFor(keys, 'gamma')).toEqual(['startStandby gamma']);
+  });
+
+  test('a standby that still follows a lost host is repointed', () => {
+    const keys = keysOf({ beta, gamma: standby({ slots: ready }, { upstream: null }) }, { leader });
+    expect(fixFor(keys, 'gamma')).toEqual(['repoint gamma', 'reloadServer gamma']);
+  });
+
+  test('a lost slot is recovered from its last copy before it is recreated', () => {
+    const lost = new Map([['orders', { from: 0x3000n, why: 'it was not on beta', atWallMs: 0 }]]);
+    const status = aKey(aStatus({ slots: new Map(), extras: { ...aStatus().extras!, logical: new Map(), lost } }));
+    const stepsWith = (code: 'last_copy' | 'not_on_primary'): readonly string[] => {
+      const gamma = member('gamma', { timeline: 2, slots: verdicts({ kind: 'orphan', reason: { code } }) });
+      const { concerns } = assess(keysOf({ beta, gamma }, { leader, status }));
+      return named(concerns.find((concern) => concern.code === 'changes_lost')?.fix ?? null);
+    };
+    expect(stepsWith('last_copy').slice(0, 3)).toEqual(['stopPrimary beta', 'promote gamma', 'recreateSlot']);
+    expect(stepsWith('not_on_primary')[0]).toBe('recreateSlot');
+  });
+});
+
+describe('promote', () => {
+  const look = aStandbyLook({ receivedLsn: end, replayedLsn: end });
+  const costIn = (members: Readonly<Record<string, Member>>, asked: Asked = new Map(), own = look) => {
+    const { refusal, losses, better } = promotionCost(keysOf(members), 'beta', own, asked);
+    return { refusal, losses: losses.join('\n'), better: better?.name ?? null };
+  };
+  const answers = (name: string, answer: NonNullable<ReturnType<Asked['get']>>): Asked => new Map([[name, answer]]);
+  const free = { refusal: null, losses: '', better: null };
+
+  test.each(['error', 'wal'] as const)('refuses beside a primary that shows only %s', (kind) => {
+    const { refusal } = costIn({ alpha: member('alpha', {}), beta: standby() }, answers('alpha', { kind }));
+    expect(refusal).toMatch(/^alpha is running/);
+  });
+
+  test("does not believe a dead host's key, and does not take a standby's error for a primary", () => {
+    expect(costIn({ alpha: member('alpha', {}), beta: standby() }, answers('alpha', { kind: 'none' }))).toEqual(free);
+    expect(costIn({ beta: standby(), gamma: standby() }, answers('gamma', { kind: 'error' }))).toEqual(free);
+  });
+
+  test('asks nothing in a switchover', () => {
+    expect(costIn({ alpha: stopped({ end: end - 8n }), beta: standby() })).toEqual(free);
+  });
+
+  test('names the commits that only the stopped primary has', () => {
+    const { losses, better } = costIn({ alpha: stopped({ end: end + 2_048n }), beta: standby() });
+    expect(losses).toContain('alpha has 2 kB more WAL than beta');
+    expect(better).toBe('alpha');
+  });
+
+  test("believes a standby's answer rather than its older key", () => {
+    const asked = answers('gamma', { kind: 'standby', systemIdentifier, position: end + 2_048n });
+    expect(costIn({ beta: standby(), gamma: standby() }, asked).losses).toContain('gamma has 2 kB more WAL than beta');
+  });
+
+  test('warns of a later timeline at any position, and ignores an earlier one', () => {
+    const at = (timeline: number, receiveLsn: bigint) => ({
+      beta: standby(),
+      gamma: standby({ timeline, receiveLsn }),
+    });
+    expect(costIn(at(9, 0x4000n)).losses).toContain('gamma is on a later timeline than beta');
+    expect(costIn(at(1, end + 2_048n), new Map(), { ...look, timeline: 2 })).toEqual(free);
+  });
+
+  test('names a slot that it loses, and the standby that keeps it', () => {
+    const { losses, better } = costIn({ beta: standby({ lastSlots: missing }), gamma: standby() });
+    expect(losses).toMatch(/^slot orders .* on beta/);
+    expect(better).toBe('gamma');
+  });
+
+  test('finds a missing copy without its agent', () => {
+    const { losses, better } = costIn({ gamma: standby() }, new Map(), { ...look, slots: [] });
+    expect(losses).toBe('orders would be lost: beta has no usable copy');
+    expect(better).toBe('gamma');
+  });
+
+  test('names a consumer that it would refuse, but asks only if another standby admits it', () => {
+    const beta = standby({}, { problems: ['consumer_not_admitted'] });
+    expect(costIn({ beta })).toMatchObject({ losses: expect.stringContaining('not_admitted') as string, better: null });
+    expect(costIn({ beta, gamma: standby() }).better).toBe('gamma');
+  });
+});
+
+test('a member key carries what was heard, and the stopped data', () => {
+  const complain = (): never => expect.fail('the key is readable');
+  for (const one of [hearing('wal'), stopped(), stopped({ role: null, timeline: null, end: null })])
+    expect(decodeMember(encodeMember(one), complain)?.extras).toEqual(one.extras);
+});
