@@ -100,7 +100,7 @@ groups:
           severity: critical
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
-          description: "Stop the consumer and run `slotkeeper recreate-slot '<slot>'`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot '<slot>' --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: the slot works again, although the consumer still lacks those changes; whatever still needs a dropped slot cannot continue"
+          description: "Stop the consumer and run `slotkeeper recreate-slot '<slot>'`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot '<slot>' --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. In both cases, acknowledge the loss last; recreating the slot prints the command. Risk: the slot works again, although the consumer still lacks those changes; whatever still needs a dropped slot cannot continue"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
       - alert: SlotkeeperLossUnacknowledged
         expr: max by (scope, slot) (slotkeeper_slot_unacknowledged_gaps) > 0

@@ -76,10 +76,12 @@ describe('a lost slot that is no longer needed', () => {
     const [, command = '', statement = ''] = /no longer needed.*`slotkeeper (.+?)`.*`(SELECT .+?)`/.exec(hint) ?? [];
     expect(command, hint).toContain(slot);
     if (isDeclared) await slotkeeper(alpha, 'edit-config', '--force', '--set', `slots.${slot}=null`);
-    await slotkeeper(alpha, ...command.split(' '), '--force');
+    const printed = await slotkeeper(alpha, ...command.split(' '), '--force');
     await alpha.server.query(statement);
     await expect.poll(async () => (await published())?.logical.size, waiting).toBe(0);
     expect((await published())?.lost.size).toBe(0);
+    const [acknowledgement = ''] = /acknowledge-loss \d+/.exec(printed) ?? [];
+    await slotkeeper(alpha, ...acknowledgement.split(' '));
     await expect.poll(concerns, waiting).toEqual([]);
   });
 });

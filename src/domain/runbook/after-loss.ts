@@ -3,7 +3,7 @@ import { step } from '../hints/steps.ts';
 
 /** The slot must exist before the snapshot is taken. Otherwise the changes in between reach neither. */
 export function afterLoss(slot = '<slot>'): Hint {
-  return hint`Stop the consumer and ${step.recreateSlot(slot)}, with \`--database\` and \`--plugin\` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, ${step.recreateUnknownSlot(slot)}, then ${step.dropOnPrimary(slot)}.`;
+  return hint`Stop the consumer and ${step.recreateSlot(slot)}, with \`--database\` and \`--plugin\` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, ${step.recreateUnknownSlot(slot)}, then ${step.dropOnPrimary(slot)}. In both cases, acknowledge the loss last; recreating the slot prints the command.`;
 }
 
 /** What an operator does about a gap of a slot that works again. */
@@ -13,5 +13,5 @@ export function afterGap(id: number | string = '<id>'): Hint {
 
 /** What an operator does about a lost table synchronization slot. */
 export function afterTableSyncLoss(slot: string): Hint {
-  return hint`if the table is stuck, first save any rows that come from elsewhere, because this has it copied again; in the subscription's database, ${step.copyTableAgain(slot)}; then, to end this report, ${step.recreateSlot(slot)}`;
+  return hint`if the table is stuck, first save any rows that come from elsewhere, because this has it copied again; in the subscription's database, ${step.copyTableAgain(slot)}; then ${step.recreateSlot(slot)}, which prints any further step to end this report`;
 }
