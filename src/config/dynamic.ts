@@ -14,6 +14,7 @@ import type { Problem } from '../domain/problem.ts';
 import { mostSlots } from '../domain/slot-limit.ts';
 import { type DeclaredSlot, isInternalSlotName, slotNamePattern } from '../domain/slot.ts';
 import { isTemplateName } from '../domain/template.ts';
+import { slotFields } from '../domain/slot-key.ts';
 import { slotsBesidePatroni } from './beside-patroni.ts';
 import { excusedInCluster } from './excuses.ts';
 import { catalogName, failoverSlots } from './failover-slots.ts';
@@ -172,7 +173,6 @@ export function decodeEstablishedConfig(raw: string, reader: Reader): DecodedCon
 const olderSlotKeys: readonly string[] = ['permanent_replication_slots', 'permanent_slots'];
 /** Settings of Patroni that slotkeeper does not implement. */
 const patroniKeys: readonly string[] = ['primary_race_backoff'];
-const slotKeys: readonly string[] = ['type', 'database', 'plugin', 'failover', 'publications', 'cluster_type'];
 
 /** The settings that this reader uses, at the top level and in its sections. */
 function settingPaths(reader: Reader): readonly (readonly string[])[] {
@@ -197,7 +197,7 @@ function checkKeys(document: Readonly<Record<string, unknown>>, place: Place, re
   else reportUnknownKeys(document, place, [...all, ...patroniKeys], common);
   const checkSlots = (slots: unknown, at: Place): void => {
     for (const [name, slot] of Object.entries(isMap(slots) ? slots : {}))
-      if (isMap(slot)) reportUnknownKeys(slot, child(at, name), slotKeys);
+      if (isMap(slot)) reportUnknownKeys(slot, child(at, name), slotFields);
   };
   for (const key of ['slots', ...olderSlotKeys]) checkSlots(ownValue(document, key), child(place, key));
   checkSlots(ownSlots(document), child(child(place, 'failover_slots'), 'slots'));

@@ -1,10 +1,14 @@
-import { readConfigDocument } from './config-document.ts';
+import { nearest } from '../base/nearest.ts';
+import { type ConfigDocument, readConfigDocument } from './config-document.ts';
 import type { ConfigIssue } from './config-status.ts';
 import type { DecodedConfig } from './config.ts';
 import type { DeclaredSlot } from './slot.ts';
 
 /** The folder of the slot keys, below the scope. */
 export const slotKeysFolder = 'config/slots/';
+
+/** The fields of a slot's declaration. */
+export const slotFields: readonly string[] = ['type', 'database', 'plugin', 'failover', 'publications', 'cluster_type'];
 
 /** The value of a key below `config/`, which should declare one slot. */
 export interface SlotKey {
@@ -38,7 +42,9 @@ export function decodeSlotKey(path: string, text: string, decode: (raw: string) 
   const { config, issues: found = [] } = decode(
     JSON.stringify({ slots: { [name]: isLimited ? fields : read.document } }),
   );
-  const issues = found.map(withinEntry);
+  const issues = found
+    .map(withinEntry)
+    .map((issue): ConfigIssue => (losesField(read.document, issue) ? { ...issue, severity: 'error' } : issue));
   if (issues.some(({ severity }) => severity === 'error')) return { name, text, slot: null, issues };
   const slot = config?.slots.get(name);
   // In the document an entry without a type is a physical slot. Here that would turn a mistake into a slot that retains WAL.
@@ -56,4 +62,15 @@ export function decodeSlotKey(path: string, text: string, decode: (raw: string) 
       ? { severity, message, path: inDocument.slice(entry.length) }
       : { severity, message: `the slot's name ${message}` };
   }
+}
+
+/**
+ * Whether an issue is about a field that was meant and would be ignored: it is misspelled, or its value is malformed. The slot
+ * would then be another one than was declared. For example, it would be created before its publication, and never deliver.
+ */
+function losesField(entry: ConfigDocument, { path }: ConfigIssue): boolean {
+  if (path === undefined) return false;
+  if (slotFields.includes(path)) return path === 'publications';
+  const meant = nearest(path.trim(), slotFields);
+  return meant !== null && (entry[meant] ?? null) === null;
 }

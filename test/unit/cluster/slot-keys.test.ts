@@ -72,6 +72,24 @@ test('an invalid slot key does not declare a slot that status merely lists', () 
   expect(read(started(), { config: '{}', [path]: '{' }, published).config?.slots.has('orders')).toBe(true);
 });
 
+test.each([{ publication: ['orders'] }, { failvoer: true }, { publications: 5 }])(
+  'a slot key with %j is rejected, and its slot keeps the declaration that it had',
+  (field) => {
+    const flawed = { config: '{}', [path]: JSON.stringify({ ...orders, ...field }) };
+    const fresh = read(started(), flawed);
+    expect(answerOf(fresh)).toMatchObject({ keys: { [path]: { state: 'rejected' } } });
+    expect(fresh.config?.slots.has('orders')).toBe(false);
+    expect(read(read(started(), { config: '{}', [path]: value }), flawed).config?.slots.get('orders')).toEqual(orders);
+    // As after an upgrade from a release that accepted the key.
+    expect(read(started(), flawed, published).config?.slots.has('orders')).toBe(true);
+  },
+);
+
+test('a slot key with a field that resembles none is accepted', () => {
+  const view = read(started(), { config: '{}', [path]: JSON.stringify({ ...orders, owner: 'billing' }) });
+  expect(answerOf(view)).toMatchObject({ keys: { [path]: { state: 'accepted' } } });
+});
+
 describe('without the key config', () => {
   test("the defaults of the agent's mode apply if it was never written", () => {
     const view = read({ ...started(), ledger: aLedger('alpha') }, {});
