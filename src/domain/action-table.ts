@@ -114,6 +114,11 @@ const table: { readonly [K in ActionKind]: Row<K> } = {
   alter_settings: { ...bySql, what: 'change settings' },
   set_upstream_database: { ...bySql, what: 'add dbname to primary_conninfo' },
   sync_slots: { ...bySql, what: "run PostgreSQL's native slot synchronization", afterNewSettings: 'retry' },
+  try_sync: {
+    ...bySql,
+    what: "switch ready copies to PostgreSQL's native slot synchronization",
+    afterNewSettings: 'retry',
+  },
   pass_positions: {
     ...onServer,
     what: 'advance the WAL past the positions of consumers',

@@ -93,6 +93,8 @@ export interface ActionKinds {
   set_upstream_database: { fields: { database: string }; result: null };
   /** Synchronises slots once, now. A running worker is woken for it; without one, a function call does it. */
   sync_slots: { fields: object; result: null };
+  /** Succeeds only if PostgreSQL's synchronization reaches the primary, whether or not a slot here then blocks it. */
+  try_sync: { fields: object; result: null };
   /**
    * On a primary: moves its WAL beyond that position, after which clients may write. The result is where the WAL was before.
    * `beyond` null = it is there already.

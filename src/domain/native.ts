@@ -47,6 +47,8 @@ export interface NativeMemory {
   readonly waitingFor: { readonly starts: string; readonly sinceMs: number };
   /** Standby: when slots were last synchronised on our request. */
   readonly syncedAtMs: number | null;
+  /** Standby: whether the synchronization has reached this timeline's primary since the present copies got the `failover` mark. */
+  readonly hasPassedTrial: boolean;
   /** Standby: since when a synchronised slot lags behind the published position although its WAL is here; null = none does. */
   readonly behindSinceMs: number | null;
   /** Standby: when settings were changed that still show no effect, so that the agent does not repeat a change in a loop. */

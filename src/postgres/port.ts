@@ -88,6 +88,8 @@ export interface LocalServer {
   ): Promise<{ readonly readMs: number }>;
   /** `pg_sync_replication_slots()` (17+), unless PostgreSQL's own slot sync worker is running. */
   syncSlots(signal: AbortSignal): Promise<void>;
+  /** On a standby (17+): throws unless PostgreSQL's synchronization can log in to the primary. A slot that blocks it is no error. */
+  trySync(signal: AbortSignal): Promise<void>;
   /** Creates the slot with WAL reserved at once, unless a slot of that name exists. */
   createPhysicalSlot(slot: { name: string }, signal: AbortSignal): Promise<void>;
   /**

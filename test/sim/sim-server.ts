@@ -148,6 +148,12 @@ export function simServer(
           server.dropTemporarySlots();
         }
       }),
+    trySync: (signal) =>
+      call(signal, () => {
+        requireMajor(17, 'function pg_sync_replication_slots() does not exist');
+        const obstacle = syncRequirement(server);
+        if (obstacle !== null) throw refused('22023', obstacle);
+      }),
     createPhysicalSlot: ({ name }, signal) =>
       call(signal, () => {
         if (server.slots.has(name)) return;

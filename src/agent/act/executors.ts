@@ -198,6 +198,7 @@ export function createExecutors({
       await server.syncSlots(signal).finally(() => server.alterSettings([], signal));
       return null;
     },
+    try_sync: (_action, signal) => done(server.trySync(signal)),
     log_standby_snapshot: async (_action, signal) => {
       await server.logStandbySnapshot(signal);
       return null;

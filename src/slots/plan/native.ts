@@ -19,7 +19,7 @@ import { isBesidePatroni } from '../../turn/site.ts';
 import type { Self, View } from '../../turn/view.ts';
 import { excludedBecause } from '../view/exclusion.ts';
 import { needsFeedback } from '../view/feedback.ts';
-import { isNativePossible, nativeSince } from '../view/method.ts';
+import { copiesToHandOver, isNativePossible, nativeSince } from '../view/method.ts';
 import {
   awaitedNativeSlots,
   isCascade,
@@ -46,6 +46,8 @@ const mostBetweenSyncsMs = 60_000;
 const behindTimeoutMs = 2_000;
 const behindEveryMs = 5_000;
 
+const trial: Action = { kind: 'try_sync' };
+
 /**
  * PostgreSQL's own slot synchronisation needs settings on the standby, and that no other slot blocks it. Both are handled here.
  * This goes on during a pause, because a reload interrupts nothing and slots would otherwise stand still. Only drops wait then.
@@ -59,9 +61,16 @@ export function planNative(view: View): readonly Intent[] {
   const left = leftToPostgres(view, look);
   if (!isSynchronisedHere(view, look)) return [...takeBack(view, look), ...left];
   if (hasToBeSet(view, look)) return [...planSettings(view, look), ...left];
-  const orphans = planOrphans(view, look);
+  // Before the trial, the anchor would not cover the copies that are dropped after it.
+  const isTrialDue = awaitsTrial(view, look) && !view.failures.has(keyOf(trial));
+  const orphans = isTrialDue ? [] : planOrphans(view, look);
   if (orphans.length > 0) return [...orphans, ...left];
-  return [...(missingNativeSettings(look).length > 0 ? planSettings(view, look) : planSync(view, look)), ...left];
+  if (missingNativeSettings(look).length > 0) return [...planSettings(view, look), ...left];
+  return [...(awaitsTrial(view, look) ? [act(trial)] : planSync(view, look)), ...left];
+}
+
+function awaitsTrial(view: View, look: ServerLook): boolean {
+  return !view.memory.native.hasPassedTrial && copiesToHandOver(view, look).length > 0;
 }
 
 /**
@@ -89,7 +98,9 @@ export function isSynchronisedHere(view: View, look: ServerLook): boolean {
   if ((look.settings.syncReplicationSlots === true || isBrought) && logicalSlots(look).some((slot) => slot.synced))
     return true;
   if (excludedBecause(view) !== null) return false;
-  return configOf(view)?.failoverSlots.method === 'native' || nativeSlots(view, look).length > 0;
+  return (
+    configOf(view)?.failoverSlots.method === 'native' || nativeSlots(view, look).length > 0 || awaitsTrial(view, look)
+  );
 }
 
 /** Sets the first missing setting. One at a time, because they share a lane, and each change is observed before the next. */

@@ -5,7 +5,7 @@ import { invalidationOf, type LogicalSlot, type Method } from '../../domain/slot
 import { majorOf } from '../../domain/version.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import { mandateOf } from '../../turn/mandate.ts';
-import { configOf, type FollowedSlot, followedSlots, logicalSlots, ownUpstream } from '../../turn/select.ts';
+import { configOf, findSlot, type FollowedSlot, followedSlots, logicalSlots, ownUpstream } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { followsRemoteSlots } from './standby-cluster.ts';
 
@@ -31,14 +31,39 @@ export function methodOf(view: View, look: ServerLook, followed: FollowedSlot): 
 export const methodsOf = onceForEachPair((view: View, look: ServerLook): ((followed: FollowedSlot) => Method) => {
   const wanted = configOf(view)?.failoverSlots.method;
   if (wanted === 'file_copy' || majorOf(look.versionNum) < templatesSince) return () => 'file_copy';
+  const { hasPassedTrial } = view.memory.native;
   let isNative: boolean | undefined;
-  const mayBeNative = (): boolean => isNativePossible(view, look) && (wanted !== 'template' || isSyncOn(look));
-  return ({ report }) => {
-    if (report.failover && (isNative ??= mayBeNative())) return 'native';
+  return ({ name, report }) => {
+    const isForPostgres = report.failover && (isNative ??= mayBeNative(view, look));
+    if (isForPostgres && (hasPassedTrial || !hasUnmarkedCopy(look, name))) return 'native';
     // PostgreSQL drops two_phase when it copies a slot, so the copy would be a different slot.
     return report.twoPhase ? 'file_copy' : 'template';
   };
 });
+
+function mayBeNative(view: View, look: ServerLook): boolean {
+  const wanted = configOf(view)?.failoverSlots.method;
+  if (wanted === 'file_copy') return false;
+  return isNativePossible(view, look) && (wanted !== 'template' || isSyncOn(look));
+}
+
+/**
+ * The slots that got the `failover` mark after this standby had copied them. PostgreSQL takes one over only after its copy has been
+ * dropped, and may then be unable to log in to the primary. So each keeps its method until a trial has passed.
+ */
+export function copiesToHandOver(view: View, look: ServerLook): readonly FollowedSlot[] {
+  const copied = (followedSlots(view) ?? []).filter(
+    ({ name, report }) => report.failover && hasUnmarkedCopy(look, name),
+  );
+  return copied.length > 0 && mayBeNative(view, look) ? copied : [];
+}
+
+/** A marked slot that PostgreSQL did not synchronize is a former primary's leftover, not a copy that was ready here. */
+function hasUnmarkedCopy(look: ServerLook, name: string): boolean {
+  const slot = findSlot(look, name);
+  if (slot?.type !== 'logical' || slot.synced || slot.failover || slot.temporary) return false;
+  return invalidationOf(slot) === null && slot.walOnDisk !== false;
+}
 
 /**
  * Whether PostgreSQL can synchronise slots to this standby. It synchronises from the primary only, never to cascading standbys.

@@ -19,7 +19,7 @@ import {
   syncedSlots,
 } from '../../turn/select.ts';
 import type { Memory, View } from '../../turn/view.ts';
-import { nativeSince, templatesSince } from './method.ts';
+import { copiesToHandOver, nativeSince, templatesSince } from './method.ts';
 import { awaitedNativeSlots, isCascade, isOnTimeline, missingNativeSettings, nativeSettings } from './native.ts';
 
 export function noNativeMemory(nowMs: number): NativeMemory {
@@ -29,6 +29,7 @@ export function noNativeMemory(nowMs: number): NativeMemory {
     waiting: { slots: new Map(), sinceMs: nowMs },
     waitingFor: { starts: '', sinceMs: nowMs },
     syncedAtMs: null,
+    hasPassedTrial: false,
     behindSinceMs: null,
     settings: new Map(),
     cascadeUntilMs: null,
@@ -54,6 +55,8 @@ export function nativeAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
       return withChanged(native, ['dbname in primary_conninfo'], view.nowMs);
     case 'sync_slots':
       return { ...native, syncedAtMs: view.nowMs };
+    case 'try_sync':
+      return { ...native, hasPassedTrial: true };
     case 'create_logical_slot':
       return typeof result === 'bigint'
         ? { ...native, unread: new Map(native.unread).set(action.slot, result) }
@@ -138,6 +141,7 @@ function onStandby(view: View, look: ServerLook): NativeMemory {
   return {
     ...before,
     timeline: look.timeline,
+    hasPassedTrial: before.hasPassedTrial && isSame && copiesToHandOver(view, look).length > 0,
     synced: syncedAfter(view, look, mayBeSynced, isSame ? before : noNativeMemory(view.nowMs)),
     waiting: isSame && equal(slots, before.waiting.slots) ? before.waiting : { slots, sinceMs: view.nowMs },
     waitingFor: isSame && starts === before.waitingFor.starts ? before.waitingFor : { starts, sinceMs: view.nowMs },

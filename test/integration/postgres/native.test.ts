@@ -92,6 +92,22 @@ describe.each(await eachPostgres())("PostgreSQL's own synchronisation, PostgreSQ
     await expect(above.syncSlots(never)).rejects.toMatchObject({ sqlstate: '55000' });
   });
 
+  testWhere(since17)('passes its trial only if it can log in, also while a copy blocks it', async () => {
+    await above.createLogicalSlot({ name: 'copied', database: 'postgres', plugin, failover: true }, never);
+    await whileLogging(above, below.createLogicalSlot({ name: 'copied', database: 'postgres', plugin }, never));
+    await expect(below.syncSlots(never)).rejects.toThrow('already exists on the standby');
+    await below.trySync(never);
+
+    const inOther = (sql: string): Promise<unknown> => primary.withClient((client) => client.query(sql), 'other');
+    await inOther('alter database postgres allow_connections false');
+    try {
+      await expect(below.trySync(never)).rejects.toMatchObject({ sqlstate: '08006' });
+    } finally {
+      await inOther('alter database postgres allow_connections true');
+    }
+    await below.dropSlot({ name: 'copied', type: 'logical' }, never);
+  });
+
   /** Nothing on the standby keeps any rows then, so that a slot's are either its own or gone. */
   async function dropEverySlot(): Promise<void> {
     const names = (await above.look(never)).slots.filter(({ type }) => type === 'logical').map(({ name }) => name);

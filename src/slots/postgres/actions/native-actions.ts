@@ -10,7 +10,7 @@ import { changesWait, idleSlotEnd, moveIdleSlot } from '../sql/idle-slot.ts';
 import { slotDatabase } from '../sql/slot-database.ts';
 import { type Ask, requireMajor } from './required-version.ts';
 
-export type NativeActions = Pick<LocalServer, 'setFailover' | 'moveIdleSlot' | 'isDrained' | 'syncSlots'>;
+export type NativeActions = Pick<LocalServer, 'setFailover' | 'moveIdleSlot' | 'isDrained' | 'syncSlots' | 'trySync'>;
 
 export interface NativeConnections {
   readonly ask: Ask;
@@ -77,6 +77,10 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
       // timeout ends it; slots synchronised by then stay.
       await ask(syncSlots(), signal).catch(unless(sqlstate.queryCanceled, null));
     },
+    trySync: async (signal) => {
+      // PostgreSQL logs in first. Only then does it find that its worker is running, or that a slot here is in the way.
+      await ask(trySync(), signal).catch(unless(sqlstate.objectNotInPrerequisiteState, null));
+    },
   };
 }
 
@@ -96,6 +100,16 @@ function syncSlots(): Statement<null> {
     text: `
 SELECT pg_catalog.pg_sync_replication_slots()
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE backend_type = 'slotsync worker')`,
+    values: [],
+    read: nothing,
+  };
+}
+
+/** Unlike `syncSlots`, it connects to the primary even while the worker runs, which may itself be waiting for a connection. */
+function trySync(): Statement<null> {
+  return {
+    verb: 'try the slot synchronization',
+    text: 'SELECT pg_catalog.pg_sync_replication_slots()',
     values: [],
     read: nothing,
   };

@@ -44,6 +44,7 @@ function serverThat(answers: Partial<Asked>): LocalServer {
     moveIdleSlot: unasked,
     isDrained: unasked,
     syncSlots: unasked,
+    trySync: unasked,
     alterSettings: unasked,
     setUpstreamDatabase: unasked,
     createPhysicalSlot: unasked,

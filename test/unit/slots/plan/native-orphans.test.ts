@@ -100,13 +100,43 @@ describe('a slot that stops the synchronisation of all', () => {
   });
 });
 
+describe('a ready copy whose slot gets the failover mark', () => {
+  const copied = { slots: [aLogicalSlot()] };
+  const trial = { kind: 'try_sync' } as const;
+  const isGivenUp = (view: View): boolean =>
+    actionsOf(view, 'drop_slot').length > 0 ||
+    actionsOf(view, 'copy_from_template').some(({ slot }) => slot === walHolderName);
+
+  test('is kept and advanced until the synchronization has been shown to work', () => {
+    const view = onStandby({ ...copied, position: 0x3800n });
+    expect(kindsOf(view)).toContain('try_sync');
+    for (const each of [view, after(view, [failed(trial)])]) {
+      expect(isGivenUp(each)).toBe(false);
+      expect(kindsOf(each)).toContain('advance_logical_slot');
+    }
+    expect(isGivenUp(withLook(after(view, [done(trial, null)]), copied))).toBe(true);
+  });
+
+  test('is kept until sync_replication_slots is on, which a command line can prevent', () => {
+    const view = onStandby({ ...copied, settings: { syncReplicationSlots: false } });
+    expect(changesOf(view)).toMatchObject([on]);
+    expect(kindsOf(view)).not.toContain('try_sync');
+    expect(isGivenUp(view)).toBe(false);
+  });
+
+  test('needs a trial of its own', () => {
+    const takenOver = withLook(after(onStandby(copied), [done(trial, null)]), { slots: [aSyncedSlot()] });
+    expect(kindsOf(withLook(takenOver, copied))).toContain('try_sync');
+  });
+});
+
 describe('the copy that holds what a dropped slot held', () => {
   const isMade = (situation: NativeSituation): boolean => kindsOf(onStandby(situation)).includes('copy_from_template');
   const isDropped = (view: View): boolean =>
     actionsOf(view, 'drop_slot').some((action) => action.slot === walHolderName);
 
   test('is of the oldest one', () => {
-    const older = aLogicalSlot({ name: 'sales', catalogXmin: 4_294_967_290 });
+    const older = aLogicalSlot({ name: 'sales', failover: true, catalogXmin: 4_294_967_290 });
     const report = { ...onStandby().consul.keys!.status!.value!.extras!.logical.get('orders')! };
     const view = onStandby({ slots: [orphan] });
     const status = view.consul.keys!.status!;

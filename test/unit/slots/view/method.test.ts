@@ -5,10 +5,14 @@ import { isNativePossible, methodOf } from '../../../../src/slots/view/method.ts
 import { followedSlots } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aSyncedSlot, nativeLook, type NativeSituation, onStandby } from '../../../support/native.ts';
-import { actionsOf, after, aStatusWith, kindsOf, later, reports } from '../../../support/situations.ts';
+import { actionsOf, after, aStatusWith, done, kindsOf, later, reports } from '../../../support/situations.ts';
 import { aKey, aLogicalReport, aLogicalSlot, aStandbyLook, someKeys } from '../../../support/turns.ts';
 
-function methodFor(view: View): string {
+const tried = (view: View): View => after(view, [done({ kind: 'try_sync' }, null)]);
+
+/** The method once PostgreSQL's synchronization has passed its trial. */
+function methodFor(untried: View): string {
+  const view = tried(untried);
   const slot = followedSlots(view)?.find(({ name }) => name === 'orders');
   return methodOf(view, view.local.look!, slot!);
 }
@@ -29,7 +33,7 @@ describe('a former cascade, whose copies are from templates', () => {
     const passed = onStandby({ slots: [copy], report: { restartLsn: 0x2800n, catalogXmin: 720 } });
     expect(methodFor(passed)).toBe('native');
     // what they held is held by the anchor before they make way
-    expect(actionsOf(passed, 'copy_from_template')).toMatchObject([{ template: 'orders' }]);
+    expect(actionsOf(tried(passed), 'copy_from_template')).toMatchObject([{ template: 'orders' }]);
   });
 
   const tooEarly: readonly (readonly [string, NativeSituation])[] = [
