@@ -207,6 +207,8 @@ export interface ServerLook {
   readonly missingPlugins: readonly string[];
   /** Standby: the plugins whose library does not load, each with the error; absent = none is known. */
   readonly brokenPlugins?: ReadonlyMap<string, string>;
+  /** Standby: the types of columns whose library does not load; absent = none is known. */
+  readonly unloadableTypes?: readonly UnloadableType[];
   /** Standby: absent = not checked. */
   readonly promotionObstacles?: readonly PromotionObstacle[];
   /** Primary: of the consumers that stream now; absent = none is known. */
@@ -307,4 +309,13 @@ export interface MemberStream {
   readonly own: { readonly sentSinceMs: number; readonly receivedSinceMs: number } | null;
   /** A stream under its name that the member has not reported, and when this was first noticed. */
   readonly doubted: { readonly sentSinceMs: number; readonly atMs: number } | null;
+}
+
+/** A type that a table uses, and whose values this server cannot print. `message`: the server's error. */
+export interface UnloadableType {
+  readonly database: string;
+  readonly type: string;
+  /** Whether a publication includes such a column. */
+  readonly isPublished: boolean;
+  readonly message: string;
 }

@@ -14,6 +14,8 @@ export const standbyReasons = {
     `decoding may start too late: the snapshot ${snapshot} is not here, and restart_lsn has not moved yet`,
   mappings_unchecked: () => 'its WAL is being checked for catalog rewrites',
   mappings_missing: ({ message }: { readonly message: string }) => `could not rebuild pg_logical/mappings: ${message}`,
+  type_not_loadable: ({ type, message }: { readonly type: string; readonly message: string }) =>
+    `its consumer would fail here at a value of type ${type}: ${message}`,
 
   no_catalog_xmin: () => 'it has no catalog_xmin yet, so it does not keep VACUUM from removing catalog rows',
   protection_not_confirmed: () =>

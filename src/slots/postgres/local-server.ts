@@ -48,6 +48,7 @@ import { createLooker } from './look/looker.ts';
 import { withResults } from './look/occasional.ts';
 import { watchPlugins } from './look/plugin-watch.ts';
 import { watchPromotion } from './look/promotion-watch.ts';
+import { watchTypeLibraries } from './look/type-library-watch.ts';
 import { watchReserve } from './look/reserve-watch.ts';
 import { publicationAccess } from './look/publication-access.ts';
 import { watchPublications } from './look/publication-watch.ts';
@@ -145,6 +146,7 @@ export function createLocalServer(
   // The verdicts depend on this check, so a look waits for it.
   const pluginPace = { clock, awaitedMs: timeouts.lookMs };
   const pluginFacts = watchPlugins(ask, (signal) => briefly(address.database, signal), pluginPace, closing.signal);
+  const typeFacts = watchTypeLibraries({ run: pool.run.bind(pool), connect: briefly }, pace, closing.signal);
   const loginFacts = watchConsumerLogins(directory, ask, pace, closing.signal);
   const reserveFacts = watchReserve(ask, pace, closing.signal);
   const promotionFacts = watchPromotion(
@@ -249,7 +251,7 @@ export function createLocalServer(
         await pluginFacts(row),
         { result: null, unmade: prober.unmadeIn(row) },
         await reserveFacts(withWal),
-        ...(row.inRecovery ? [await promotionFacts(withWal)] : []),
+        ...(row.inRecovery ? [await promotionFacts(withWal), await typeFacts(withWal)] : []),
         ...(consumerLogins === undefined ? [] : [await loginFacts(withWal, consumerLogins)]),
       ]);
       const look = declared === undefined ? checked : logins.annotate(publications.annotate(checked, declared));

@@ -33,7 +33,7 @@ import { otherSlotBecause } from './incarnation.ts';
 import { isUsableLastCopy } from './last-copy.ts';
 import { mayRestartFor, methodOf, whyNoRestart } from './method.ts';
 import { nativeVerdict } from './native.ts';
-import { undecodableWith } from './output-plugins.ts';
+import { undecodableWith, unprintableWith } from './output-plugins.ts';
 import { wantedPhysicalSlots } from './physical-slots.ts';
 import { awaitedPublications } from './publications.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
@@ -208,7 +208,7 @@ function verdictOnStandby(
   const scope = view.consul.keys?.initialize?.value ?? '';
   if (scope !== '' && scope !== look.systemIdentifier)
     return notReady({ code: 'foreign_to_scope', identifier: look.systemIdentifier, scope });
-  const refused = undecodableWith(look, followed.report.plugin);
+  const refused = undecodableWith(look, followed.report.plugin) ?? unprintableWith(look, followed.report);
   if (refused !== null) return notReady(refused);
   if (local !== undefined && isConsumersOwn(view.ledger, look, local))
     return notReady({ code: 'name_taken_by_consumer' });

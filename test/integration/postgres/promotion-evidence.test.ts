@@ -375,6 +375,49 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
     expect(await standby.logTail(100)).not.toContain('terminated by signal');
   });
 
+  test("a column's type whose library does not load is found without crashing the standby", async () => {
+    const [seg] = await primary.query<{ path: string }>(
+      `select setting || '/seg.so' as path from pg_config where name = 'PKGLIBDIR'`,
+    );
+    // Only this session finds the library on the primary. The standby looks in its own folder.
+    await copyFile(seg!.path, join(primary.home, 'shapes.so'));
+    await primary.query(`
+      set dynamic_library_path = '${primary.home}:$libdir';
+      create type shape;
+      create function shape_in(cstring) returns shape as 'shapes', 'seg_in' language c strict immutable;
+      create function shape_out(shape) returns cstring as 'shapes', 'seg_out' language c strict immutable;
+      create type shape (internallength = 12, input = shape_in, output = shape_out);
+      create domain shapes as shape[];
+      create type drawing as (parts shapes);
+      create unlogged table sketches (drawing drawing)`);
+    const unloadable = async (change: string) => {
+      await primary.query(change);
+      await standby.untilReplayed(primary);
+      return (await lookAt(standby, () => true)).unloadableTypes;
+    };
+    expect(await unloadable('select')).toBeUndefined();
+
+    const missing = {
+      database: 'postgres',
+      type: 'public.shape',
+      message: expect.stringContaining('"shapes"') as string,
+    };
+    expect(await unloadable('create table plans (id int primary key, drawing drawing)')).toEqual([
+      { ...missing, isPublished: false },
+    ]);
+    expect(await unloadable('create publication plans for table plans')).toEqual([{ ...missing, isPublished: true }]);
+
+    const installed = join(standby.home, 'shapes.so');
+    await copyFile(seg!.path, installed);
+    await truncate(installed, 4_096);
+    expect(await unloadable('select')).toMatchObject([{ message: `${installed} is truncated` }]);
+    await copyFile(seg!.path.replace('seg.so', 'plpgsql.so'), installed);
+    expect(await unloadable('select')).toMatchObject([{ message: expect.stringContaining('seg_in') as string }]);
+    await copyFile(seg!.path, installed);
+    expect(await unloadable('select')).toBeUndefined();
+    expect(await standby.logTail(100)).not.toContain('terminated by signal');
+  });
+
   test('a database that admits no new session is an obstacle, although an old session works', async () => {
     const adapter = localServer(standby);
     const session = new pg.Client({ host: standby.host, port: standby.port, user: 'postgres', database: 'postgres' });
