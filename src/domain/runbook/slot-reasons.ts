@@ -302,6 +302,13 @@ export const standbyReasonEntries: Readonly<Record<keyof typeof standbyReasons, 
     byItself: 'The agent retries.',
     toDo: hint`Run the agent as the server's user or as root. If WAL is missing or invalid, ${example.dropOnStandby()}, so that the slot is copied again.`,
   },
+  type_not_loadable: {
+    means:
+      'A table has a column whose type needs a library, such as PostGIS, that this standby cannot load. After a promotion the consumer would fail at its first such value. With `pgoutput`, only published columns count.',
+    byItself: 'The agent tries again every 15 s. The copy is still advanced, and loses nothing.',
+    toDo: "Install the extension's package on this host, in the version that the primary has.",
+    inShort: "install the extension's package there",
+  },
   no_catalog_xmin: { means: 'The slot has just been created on this standby, and protects no catalog rows yet.' },
   protection_not_confirmed: {
     means:

@@ -7,6 +7,7 @@ import type { LookRow } from '../../../postgres/sql/look.ts';
 import { readBinaryFile } from '../../../postgres/sql/read-binary-file.ts';
 import type { Ask } from '../actions/required-version.ts';
 import { loadLibrary, pluginLibraries, type PluginLibrary } from '../sql/plugins.ts';
+import { isElf, isTruncated } from './library-file.ts';
 import { type Latest, NotPossible, occasionally, type Pace } from './occasional.ts';
 
 export type PluginFacts = Pick<ServerLook, 'missingPlugins' | 'brokenPlugins'>;
@@ -80,10 +81,9 @@ export function watchPlugins(
   };
 }
 
-/** What `LOAD` does not show safely: a truncated library crashes the server. A 64-bit ELF file ends with its table of sections. */
+/** What `LOAD` does not show, or not safely. */
 function flawOf(file: Buffer): string | null {
-  if (file.length < 64 || !file.subarray(0, 6).equals(Buffer.from('\x7fELF\x02\x01', 'latin1'))) return null;
-  const end = Number(file.readBigUInt64LE(40)) + file.readUInt16LE(58) * file.readUInt16LE(60);
-  if (end > file.length) return 'is truncated';
+  if (!isElf(file)) return null;
+  if (isTruncated(file)) return 'is truncated';
   return file.includes('_PG_output_plugin_init') ? null : 'is not an output plugin';
 }

@@ -3,6 +3,7 @@ import { plan } from '../../../../src/agent/plan/plan.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { wantedServerPlan } from '../../../../src/manage/plan/server-plan.ts';
+import { unprintableWith } from '../../../../src/slots/view/output-plugins.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aManagedSelf, managed, withConfig } from '../../../support/lead.ts';
 import { aConfig, holdOf, kindsOf, withLook } from '../../../support/situations.ts';
@@ -60,6 +61,18 @@ test('an output plugin that is not installed keeps a slot from being ready, and 
   expect(problemsOf(view)).toEqual([
     ['output_plugin_missing', `install the package that provides ${plugin} for this PostgreSQL version on this host`],
   ]);
+});
+
+test('a type that does not load keeps the slots that would print it from being ready', () => {
+  const type = { database: 'shop', type: 'public.geometry', isPublished: true, message: 'could not access file' };
+  const verdictWith = (over: Partial<typeof type>) =>
+    withLook('beta', { unloadableTypes: [{ ...type, ...over }] }).verdicts[0]?.verdict;
+  expect(verdictWith({})).toMatchObject({ kind: 'not_ready', reason: { code: 'type_not_loadable' } });
+  expect(verdictWith({ isPublished: false })?.kind).toBe('ready');
+  expect(verdictWith({ database: 'other' })?.kind).toBe('ready');
+
+  const unpublished = aStandbyLook({ unloadableTypes: [{ ...type, isPublished: false }] });
+  expect(unprintableWith(unpublished, { database: 'shop', plugin: 'wal2json' })).not.toBeNull();
 });
 
 describe('the list of a managed server', () => {
