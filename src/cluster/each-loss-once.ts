@@ -1,7 +1,7 @@
 import type { SlotHistoryEntry } from '../domain/cluster.ts';
 import { isProved } from '../domain/loss.ts';
 import { minLsn } from '../domain/lsn.ts';
-import type { Gap } from '../domain/slot.ts';
+import { type Gap, isOnLastCopy } from '../domain/slot.ts';
 
 /** A gap, and the entry that first recorded it. */
 interface Loss {
@@ -11,7 +11,8 @@ interface Loss {
 
 /**
  * The history as people read it, with each loss once. The key only grows: it gets a further record of a loss when its start is
- * known better, and when the slot is recreated, which ends it. Such records are merged into the first.
+ * known better, and when the slot is recreated, which ends it. Such records are merged into the first. A loss is left out once a
+ * standby with a usable copy of that slot has been promoted.
  */
 export function withEachLossOnce(entries: readonly SlotHistoryEntry[]): readonly SlotHistoryEntry[] {
   const latest = new Map<string, Loss>();
@@ -22,8 +23,21 @@ export function withEachLossOnce(entries: readonly SlotHistoryEntry[]): readonly
     else latest.set(loss.gap.slot, loss);
     return !isKnown;
   };
-  return entries
-    .map((entry) => ({ entry, losses: entry.gaps.map((gap): Loss => ({ gap, entry })).filter(isFirstRecord) }))
+  const recovered = new Set<Loss>();
+  const noteRecoveries = ({ slots }: SlotHistoryEntry): void => {
+    for (const { slot } of slots.filter(isOnLastCopy)) {
+      const loss = latest.get(slot);
+      if (loss?.gap.to !== null) continue;
+      recovered.add(loss);
+      latest.delete(slot);
+    }
+  };
+  const recorded = entries.map((entry) => {
+    noteRecoveries(entry);
+    return { entry, losses: entry.gaps.map((gap): Loss => ({ gap, entry })).filter(isFirstRecord) };
+  });
+  return recorded
+    .map(({ entry, losses }) => ({ entry, losses: losses.filter((loss) => !recovered.has(loss)) }))
     .filter(({ entry, losses }) => losses.length > 0 || !hasOnlyGaps(entry))
     .map(({ entry, losses }) => ({ ...entry, gaps: losses.map(({ gap }) => gap) }));
 }

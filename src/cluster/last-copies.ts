@@ -4,18 +4,15 @@ import { inProse } from '../base/command.ts';
 import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
 import { hint, type Hint } from '../domain/hints/hint.ts';
 import { step } from '../domain/hints/steps.ts';
-import { codeOf } from '../domain/reason.ts';
-import { majorOf } from '../domain/version.ts';
+import { isOnLastCopy } from '../domain/slot.ts';
+import { majorOf, marksConflictsSince } from '../domain/version.ts';
 import { promotesItself } from './members.ts';
 import { isBesidePatroni, patroniNameOf } from './patroni-election.ts';
 import { lastSlotsOf } from './slot-table.ts';
 
-/** From this version on, a standby invalidates a slot when it replays the removal of catalog rows that the slot needs. */
-const marksConflictsSince = 16;
-
 export function hasLastCopy(keys: ClusterKeys, member: Member, slot: string): boolean {
-  const verdict = (lastSlotsOf(keys, member) ?? member.slots).get(slot)?.verdict;
-  return verdict?.kind === 'orphan' && codeOf(verdict.reason) === 'last_copy';
+  const found = (lastSlotsOf(keys, member) ?? member.slots).get(slot);
+  return found !== undefined && isOnLastCopy(found);
 }
 
 /** The running standbys with a usable copy of this lost slot; sorted. */

@@ -41,11 +41,11 @@ export function withLossId(
   entry: SlotHistoryEntry,
   nowWallMs: number,
 ): SlotHistoryEntry {
-  const count = (entries: readonly SlotHistoryEntry[]): number => withEachLossOnce(entries).flatMap(lossesOf).length;
-  if (count([...recorded, entry]) === count(recorded)) return entry;
   // A counter would start again with a new history, and repeat an ID that is acknowledged.
   const lossId = Math.max(Math.floor(nowWallMs), ...recorded.map((each) => (each.lossId ?? 0) + 1));
-  return { ...entry, lossId };
+  const identified = { ...entry, lossId };
+  const read = withEachLossOnce([...recorded, identified]).find((each) => each.lossId === lossId);
+  return read === undefined || lossesOf(read).length === 0 ? entry : identified;
 }
 
 /** A table synchronization that may have been interrupted usually starts again by itself, and has its own warning until then. */

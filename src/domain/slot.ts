@@ -190,6 +190,11 @@ export interface Gap {
   readonly isUnproved?: true;
 }
 
+/** Whether the verdict is that of a usable copy of a slot that the primary has lost. */
+export function isOnLastCopy({ verdict }: SlotVerdict): boolean {
+  return verdict.kind === 'orphan' && codeOf(verdict.reason) === 'last_copy';
+}
+
 /** An advance of a copy just before its server is promoted. */
 export interface LastAdvance {
   readonly name: string;

@@ -22,3 +22,6 @@ export function versionNumberOf(text: string): number | null {
   if (major >= 10) return match[3] === undefined ? major * 10_000 + second : null;
   return match[3] === undefined ? null : major * 10_000 + second * 100 + third;
 }
+
+/** From this version on, a standby invalidates a slot when it replays the removal of catalog rows that the slot needs. */
+export const marksConflictsSince = 16;

@@ -8,7 +8,8 @@ import { awaitsAcknowledgement } from '../../domain/loss.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { codeOf, type ReasonCode, sentenceOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { type Gap, invalidationOf, type Undone } from '../../domain/slot.ts';
+import { type Gap, invalidationOf, isOnLastCopy, type Undone } from '../../domain/slot.ts';
+import { majorOf, marksConflictsSince } from '../../domain/version.ts';
 import { beginningOf, findSlot, freshLook, lostFrom } from '../../turn/select.ts';
 import { isOutdated } from '../../turn/snapshot-restore.ts';
 import type { Memory, Promotion, View } from '../../turn/view.ts';
@@ -48,7 +49,9 @@ export function wantedSlotHistory(view: View): readonly SlotHistoryEntry[] | nul
     ...windowGaps(view, look),
     ...publicationGaps(look),
   ];
-  const fresh = unique(gaps).filter((gap) => !isRecorded(view.memory, gap));
+  // The promotion of a last copy ends the recorded loss, so what remains of it is new.
+  const recovered = new Set(promotion?.before.verdicts.filter(isOnLastCopy).map(({ slot }) => slot));
+  const fresh = unique(gaps).filter((gap) => recovered.has(gap.slot) || !isRecorded(view.memory, gap));
   // An empty Consul must not end the report of a loss.
   const isForgotten = view.consul.keys?.slotHistory === null && recorded.some(awaitsAcknowledgement);
   const isStale =
@@ -87,7 +90,8 @@ function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, prom
   const verdicts = new Map(promotion.before.verdicts.map((judged) => [judged.slot, judged]));
   for (const [slot, position] of promotion.before.published) {
     const from = lostFrom(position, beginningOf(server, look));
-    const { verdict: judged, position: here = null } = verdicts.get(slot) ?? {};
+    const found = verdicts.get(slot);
+    const { verdict: judged, position: here = null } = found ?? {};
     const local = findSlot(look, slot);
     const invalidation = local?.type === 'logical' ? invalidationOf(local) : null;
     if (local === undefined) {
@@ -95,6 +99,10 @@ function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, prom
     } else if (invalidation !== null) {
       // Replay may have invalidated it after the verdict.
       gaps.push({ slot, from, to: null, why: `PostgreSQL invalidated it: ${invalidation}` });
+    } else if (found !== undefined && isOnLastCopy(found)) {
+      if (majorOf(look.versionNum) >= marksConflictsSince) continue;
+      const why = 'it was recovered from a copy whose catalog rows were not protected for a time';
+      gaps.push({ slot, from, to: null, why, isUnproved: true });
     } else if (judged?.kind === 'ahead' && here !== null && here <= (ledger?.slots.get(slot)?.consumedTo ?? 0n)) {
       // The consumer has the changes in between.
       continue;

@@ -1,11 +1,10 @@
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
-import { majorOf } from '../../domain/version.ts';
+import { majorOf, marksConflictsSince } from '../../domain/version.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import type { Memory, View } from '../../turn/view.ts';
 import { protectionOf } from './chain.ts';
-import { templatesSince } from './method.ts';
 
 /**
  * Why catalog rows that the slot needs may be gone, or may be removed before a promotion (FACTS 2, "Readiness"). Null = every
@@ -29,5 +28,5 @@ export function unprotectedBecause(view: View, look: ServerLook, slot: LogicalSl
  */
 function survived(memory: Memory, look: ServerLook, slot: string): boolean {
   const since = memory.slots.get(slot)?.protectedSinceLsn ?? null;
-  return majorOf(look.versionNum) >= templatesSince && since !== null && (look.replayedLsn ?? 0n) >= since;
+  return majorOf(look.versionNum) >= marksConflictsSince && since !== null && (look.replayedLsn ?? 0n) >= since;
 }

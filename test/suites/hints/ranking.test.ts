@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { unacknowledgedLosses } from '../../../src/cluster/losses.ts';
 import type { SandboxMember } from '../../sandbox/cluster.ts';
 import { timeoutMs, untilLeads, untilReady, untilSlots } from '../../support/cluster-state.ts';
 import { memberSlots, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
@@ -77,5 +78,6 @@ describe('the advice of the ranking, with ha: observe', () => {
       first: async () => expect(JSON.stringify(await findingsOn(standby))).not.toContain('dropOnStandby'),
     });
     await untilLeads(cluster(), standby.name);
+    expect(unacknowledgedLosses(await cluster().read())).toEqual([]);
   });
 });
