@@ -12,7 +12,8 @@ import { watchWatchdog } from '../manage/watch/watchdog.ts';
 import { silenceToConfirm } from '../manage/watch/witness.ts';
 import { movedSlot } from '../slots/view/moved-slots.ts';
 import type { Observation } from '../turn/observation.ts';
-import { holdsLeader, publishedLogins, reportsPromptly } from '../turn/select.ts';
+import { loginsToCheck } from '../manage/plan/consumer-logins.ts';
+import { holdsLeader, reportsPromptly } from '../turn/select.ts';
 import {
   fenceMarginMs,
   leadingTerm,
@@ -106,7 +107,7 @@ export function observe(
       clock,
       decodeConfig: settings.decodeConfig,
       declaredSlots: () => latest().config?.slots,
-      consumerLogins: () => publishedLogins(latest()),
+      consumerLogins: () => loginsToCheck(latest()),
       pace$: news$.pipe(map((turn) => turn.plan.lookAgain)),
       nudge$: outcomes$.pipe(filter((event) => touchesServer(event, latest()))),
     }),

@@ -25,7 +25,7 @@ import { ServerError } from '../postgres/port.ts';
 import { publishedWithinMs } from '../slots/view/native.ts';
 import { unknownSlot } from '../slots/view/slot-memory.ts';
 import type { Observation } from '../turn/observation.ts';
-import { publishedLogins } from '../turn/select.ts';
+import { loginsToCheck } from '../manage/plan/consumer-logins.ts';
 import type { View } from '../turn/view.ts';
 
 type Learnt = Observation extends infer O ? (O extends Observation ? Omit<O, 'atMs' | 'wallMs'> : never) : never;
@@ -62,7 +62,7 @@ export async function dryTurn(
   };
   const lookAtServer = async (): Promise<void> => {
     const startedAtMs = clock.monotonicMs();
-    learn({ kind: 'look', startedAtMs, look: await server.look(signal, undefined, publishedLogins(view)) });
+    learn({ kind: 'look', startedAtMs, look: await server.look(signal, undefined, loginsToCheck(view)) });
   };
   const readLedger = async (): Promise<void> => {
     const ledger = await server.readLedger().catch(nullWhenNewer);

@@ -8,13 +8,28 @@ export interface ConsumerLogin {
   /** Null = a Unix socket. */
   readonly address: string | null;
   readonly isTls: boolean;
+  /** Encrypted by GSSAPI. */
+  readonly isGss?: true;
   /** The authentication method in the primary's `pg_hba.conf`; null = unknown. */
   readonly method: string | null;
 }
 
+/** What a standby judges. The optional settings replace its present ones at a promotion. */
+export interface LoginsToCheck {
+  readonly published: readonly ConsumerLogin[];
+  readonly hbaAsPrimary?: readonly string[];
+  readonly hasTlsAsPrimary?: boolean;
+}
+
+/** Identifies the rules of `pg_hba.conf` that a server has had in effect since it read its configuration at that time. */
+export interface LoadedHba {
+  readonly hash: string;
+  readonly readAtWallMs: number;
+}
+
 /** Equal for the consumers that a server treats alike. */
-export function loginKey({ role, database, address, isTls }: ConsumerLogin): string {
-  return JSON.stringify([role, database, address, isTls]);
+export function loginKey({ role, database, address, isTls, isGss }: ConsumerLogin): string {
+  return JSON.stringify([role, database, address, isTls, isGss]);
 }
 
 /** Each login with the first `count` slots that use it. Every login's first comes before any second. */
@@ -34,6 +49,7 @@ export type LoginRefusal = { readonly login: ConsumerLogin } & (
         | 'pg_hba'
         | 'pg_hba_errors'
         | 'pg_hba_changed'
+        | 'pg_hba_primary'
         | 'md5'
         | 'wal_sender_timeout';
     }

@@ -1,3 +1,4 @@
+import type { LoadedHba } from './consumer-login.ts';
 import type { Lsn } from './lsn.ts';
 import type { AlterableSetting } from './server.ts';
 
@@ -66,6 +67,8 @@ export interface Ledger {
    * its changes would be lost. Absent = none.
    */
   readonly missingSlots?: ReadonlyMap<string, Lsn>;
+  /** As last seen on a standby. After a `chmod`, nothing else tells a new run of the agent that the rules are still these. */
+  readonly loadedHba?: LoadedHba;
   /** slotkeeper switched hot_standby_feedback on here. */
   readonly feedbackSet: boolean;
   /** The settings that slotkeeper changed here. Only those are ever reset. */

@@ -1,4 +1,4 @@
-import type { ConsumerLogin, LoginRefusal } from './consumer-login.ts';
+import type { ConsumerLogin, LoadedHba, LoginRefusal } from './consumer-login.ts';
 import type { DrillRecords } from './last-drill.ts';
 import type { SenderCounts } from './senders.ts';
 import type { Lsn } from './lsn.ts';
@@ -215,6 +215,8 @@ export interface ServerLook {
   readonly consumerLogins?: readonly ConsumerLogin[];
   /** Standby: of the logins that the primary has published, those that it would refuse. */
   readonly loginRefusals?: readonly LoginRefusal[];
+  /** Standby: absent = unknown. */
+  readonly loadedHba?: LoadedHba;
   /** The checks that have no recent result; absent = none. */
   readonly unmadeChecks?: readonly UnmadeCheck[];
   /** Standby: what `slotkeeper drill` has stored, also about earlier copies; absent = nothing. */

@@ -1,4 +1,4 @@
-import type { ConsumerLogin } from '../domain/consumer-login.ts';
+import type { LoginsToCheck } from '../domain/consumer-login.ts';
 import type { CopyRequest, CopyResult, Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
@@ -24,7 +24,7 @@ export interface LocalServer {
   look(
     signal: AbortSignal,
     declared?: ReadonlyMap<string, DeclaredSlot>,
-    consumerLogins?: readonly ConsumerLogin[],
+    consumerLogins?: LoginsToCheck,
   ): Promise<ServerLook>;
   /** The few values that cannot wait for the next look. Throws ServerError, on a standby always. */
   glance(signal: AbortSignal): Promise<Glance>;

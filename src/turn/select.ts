@@ -6,7 +6,6 @@ import { isSyncStandby } from '../cluster/sync.ts';
 import { type ActionKind, attemptKey, type AttemptKey } from '../domain/action.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
-import type { ConsumerLogin } from '../domain/consumer-login.ts';
 import type { FailoverRequest } from '../domain/lead.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import { senderOf, type ServerLook } from '../domain/server.ts';
@@ -167,11 +166,6 @@ export const publishedSlots = onceForEach((status: Status): readonly FollowedSlo
 export function localLogical(look: ServerLook, name: string): LogicalSlot | null {
   const slot = findSlot(look, name);
   return slot?.type === 'logical' ? slot : null;
-}
-
-/** How the primary last admitted the consumers. */
-export function publishedLogins({ memory }: View): readonly ConsumerLogin[] {
-  return memory.lastStatus?.extras?.consumerLogins ?? [];
 }
 
 /** The followed slots by name; empty while they are not known. */

@@ -94,10 +94,14 @@ function loginProblem(site: Site, refusal: LoginRefusal): Problem {
       wal_sender_timeout: ['wal_sender_timeout is below one second here, which ends its stream at once', fixes.timeout],
       ssl: ['this standby does not offer TLS', fixes.ssl],
       pg_hba_changed: [
-        'pg_hba.conf has changed here since the last reload, so the rules in effect are unknown',
+        'pg_hba.conf has changed here since the last reload, and the rules in effect are not known to admit it',
         fixes.changed(site),
       ],
       pg_hba: ['pg_hba.conf here does not admit it, or its correction has not been loaded', sameLine],
+      pg_hba_primary: [
+        'the list for pg_hba.conf that this member gets as the primary does not admit it, or has an error',
+        sameLine,
+      ],
       pg_hba_errors: [
         'pg_hba.conf has an error here, so a reload ignores it and the next start fails',
         fixes.errors(site),

@@ -4,7 +4,7 @@ import { describeError } from '../../base/errors.ts';
 import { within } from '../../base/waiting.ts';
 import { parseConfigDocument } from '../../domain/config-document.ts';
 import type { ConfigDecoder } from '../../domain/config.ts';
-import type { ConsumerLogin } from '../../domain/consumer-login.ts';
+import type { LoginsToCheck } from '../../domain/consumer-login.ts';
 import type { NotesOnDisk } from '../../domain/disk.ts';
 import type { Ledger } from '../../domain/local.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
@@ -42,7 +42,7 @@ export interface LocalPlace {
   /** The slots that the configuration declares now. Absent = publications are not checked. */
   readonly declaredSlots?: () => ReadonlyMap<string, DeclaredSlot> | undefined;
   /** The logins that `status` lists now. Absent = logins are not checked. */
-  readonly consumerLogins?: () => readonly ConsumerLogin[];
+  readonly consumerLogins?: () => LoginsToCheck;
 }
 
 export type Emit = (news: LocalNews) => void;

@@ -12,10 +12,19 @@ export function readConsumerLogins(object: JsonObject, complain: Complain): read
       return [];
     }
     const isTls = flagField(value, 'tls', complain, place) ?? false;
-    return [{ slot, role, database, address: text('address'), isTls, method: text('method') }];
+    const login = { slot, role, database, address: text('address'), isTls, method: text('method') };
+    return [flagField(value, 'gss', complain, place) === true ? { ...login, isGss: true } : login];
   });
 }
 
-export function consumerLoginToJson({ slot, role, database, address, isTls, method }: ConsumerLogin): JsonObject {
-  return withoutNulls({ slot, role, database, address, tls: isTls, method });
+export function consumerLoginToJson({
+  slot,
+  role,
+  database,
+  address,
+  isTls,
+  isGss,
+  method,
+}: ConsumerLogin): JsonObject {
+  return withoutNulls({ slot, role, database, address, tls: isTls, gss: isGss ?? null, method });
 }

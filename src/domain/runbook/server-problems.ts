@@ -235,13 +235,13 @@ export const serverProblems = {
   },
   consumer_not_admitted: {
     means:
-      'This standby would refuse the login with which a consumer last connected to the primary, or ask it for other credentials, or its `pg_hba.conf` has changed since the last reload. The slot would survive a failover, but its consumer could not read it.',
+      'This standby would refuse the login with which a consumer last connected to the primary, or ask it for other credentials. Or its `pg_hba.conf` has changed since the last reload, and the rules in effect are not known to admit that login. The slot would survive a failover, but its consumer could not read it.',
     cases: {
       rule: [
         '`pg_hba.conf` differs',
         ({ mode, member }) =>
           mode === 'manage'
-            ? "give postgresql.pg_hba the line that admits it on the primary, in the cluster configuration or in this agent's file"
+            ? "give postgresql.pg_hba (pg_hba_primary, if that is set) the line that admits it on the primary, in the cluster configuration or in this agent's file"
             : hint`copy the line that admits it from the primary's pg_hba.conf to this standby's, then ${step.reloadServer(member)}`,
       ],
       changed: ['It has changed', ({ member }) => hint`review the change, then ${step.reloadServer(member)}`],

@@ -36,6 +36,7 @@ const ledgerFile = z.object({
   settingsSet: z.array(z.enum(alterable)).default([]),
   clusterSlots: z.array(z.string()).exactOptional(),
   keyedSlots: z.array(z.string()).exactOptional(),
+  loadedHba: z.object({ hash: z.string(), readAtWallMs: z.number() }).exactOptional(),
   missingSlots: z
     .array(z.tuple([z.string(), lsn]))
     .transform((entries) => new Map(entries))

@@ -147,7 +147,7 @@ export function createLocalServer(
   const pluginPace = { clock, awaitedMs: timeouts.lookMs };
   const pluginFacts = watchPlugins(ask, (signal) => briefly(address.database, signal), pluginPace, closing.signal);
   const typeFacts = watchTypeLibraries({ run: pool.run.bind(pool), connect: briefly }, pace, closing.signal);
-  const loginFacts = watchConsumerLogins(directory, ask, pace, closing.signal);
+  const loginFacts = watchConsumerLogins({ directory, member, ask }, pace, closing.signal);
   const reserveFacts = watchReserve(ask, pace, closing.signal);
   const promotionFacts = watchPromotion(
     directory,

@@ -87,7 +87,9 @@ export function ledgerAfterLook(
     if (isTouched(name)) slots.set(name, before);
     else if (isUntold(name)) slots.set(name, look.role === 'primary' ? before : remainsOf(before));
   }
-  return sameSlots(ledger.slots, slots) ? ledger : { ...ledger, slots };
+  const withSlots = sameSlots(ledger.slots, slots) ? ledger : { ...ledger, slots };
+  const { loadedHba } = look;
+  return loadedHba === undefined || equal(loadedHba, ledger.loadedHba) ? withSlots : { ...withSlots, loadedHba };
 }
 
 /**

@@ -16,7 +16,7 @@ import { dirname, join, relative } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { ConsumerLogin } from '../../../src/domain/consumer-login.ts';
+import type { ConsumerLogin, LoginsToCheck } from '../../../src/domain/consumer-login.ts';
 import { parseLsn } from '../../../src/domain/lsn.ts';
 import type { ServerLook } from '../../../src/domain/server.ts';
 import { askServer } from '../../../src/postgres/monitor/ask-server.ts';
@@ -43,11 +43,12 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
   const lookAt = async (
     server: PostgresServer,
     isChecked: (look: ServerLook) => boolean,
-    logins: readonly ConsumerLogin[] = [],
+    published: readonly ConsumerLogin[] = [],
+    asPrimary: Omit<LoginsToCheck, 'published'> = {},
   ): Promise<ServerLook> => {
     const adapter = localServer(server);
     const checked = async (): Promise<ServerLook | false> => {
-      const look = await adapter.look(never, undefined, logins);
+      const look = await adapter.look(never, undefined, { published, ...asPrimary });
       return isChecked(look) && look;
     };
     return eventually(checked, { what: `the check of ${server.name}` }).finally(() => adapter.close());
@@ -74,8 +75,16 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       await eventually(async () => (await standby.query(isLater, [before?.at])).length > 0, { what: 'the reload' });
     };
     const load = (rules: string): Promise<void> => writeFile(hbaFile(), `${own}${rules}\n`).then(reload);
-    const judged = async (over: Partial<ConsumerLogin> = {}): Promise<string> => {
-      const look = await lookAt(standby, (seen) => 'loginRefusals' in seen, [{ ...login, method: 'trust', ...over }]);
+    const judged = async (
+      over: Partial<ConsumerLogin> = {},
+      asPrimary: Omit<LoginsToCheck, 'published'> = {},
+    ): Promise<string> => {
+      const look = await lookAt(
+        standby,
+        (seen) => 'loginRefusals' in seen,
+        [{ ...login, method: 'trust', ...over }],
+        asPrimary,
+      );
       return look.loginRefusals?.[0]?.by ?? (look.unmadeChecks === undefined ? 'admitted' : 'not checked');
     };
     const asConsumer = (server: PostgresServer): pg.Client =>
@@ -115,11 +124,19 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       ['host all cdc 10.0.0.0/8 trust\nlocal all cdc trust', 'pg_hba'],
       ['hostssl all cdc all trust', 'pg_hba'],
       ['host all cdc all reject\nhost all all all trust', 'pg_hba'],
+      ['host "all" cdc all trust\nhost all "all" all trust\nhost all "+readers" all trust', 'pg_hba'],
+      ['host "all" all all reject # "all"\nhost "other db", "postgres" "all",all all trust', 'admitted'],
+      ['hostnogssenc all cdc all reject\nhost all all all trust', 'pg_hba'],
+      ['hostgssenc all cdc all reject\nhostnogssenc all all 127.0.0.0/8 trust', 'admitted'],
       ['host all cdc all md5', 'password'],
       ['host all cdc all trust\nhost all all 10.0.0.1 trust', 'pg_hba_errors'],
     ])('is judged as PostgreSQL judges it: %j', async (rules, verdict) => {
       await load(rules);
       expect([await judged(), await logsIn()]).toEqual([verdict, verdict === 'admitted']);
+      await load(verdict === 'admitted' ? '' : 'host all all all trust');
+      const asList = verdict.startsWith('pg_hba') ? 'pg_hba_primary' : verdict;
+      expect(await judged({}, { hbaAsPrimary: rules.split('\n') })).toBe(asList);
+      await load('');
     });
 
     test('is not checked where a host name decides, and needs more than a rule', async () => {
@@ -128,6 +145,13 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       expect(await judged({ role: 'gone' })).toBe('role');
       expect(await judged({ address: '10.0.0.7' })).toBe('listen_addresses');
       expect(await judged({ isTls: true })).toBe('ssl');
+      expect(
+        await judged({ isTls: true }, { hbaAsPrimary: ['hostssl all all all trust'], hasTlsAsPrimary: true }),
+      ).toBe('admitted');
+      expect(await judged({}, { hbaAsPrimary: ['include other.conf'] })).toBe('not checked');
+      expect(await judged({ isGss: true }, { hbaAsPrimary: ['hostnogssenc all all all trust'] })).toBe(
+        'pg_hba_primary',
+      );
       await writeFile(hbaFile(), `${own}local all cdc peer\n`);
       expect(await judged({ address: null })).toBe('method');
       await load('local all cdc peer map=consumers');
@@ -171,6 +195,36 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       expect([await judged(), await logsIn()]).toEqual(['admitted', true]);
     });
 
+    test('stays admitted while the file and the rules in effect both admit it, also for the next agent', async () => {
+      const rules = 'host all cdc all trust';
+      await load(rules);
+      const adapter = localServer(standby, { clock: { ...systemClock, monotonicMs: () => 100 * performance.now() } });
+      onTestFinished(() => adapter.close());
+      // A further login, which the role refuses, shows that the check has run again.
+      const lookWith = (slot: string): Promise<ServerLook> => {
+        const published = [
+          { ...login, method: 'trust' },
+          { ...login, slot, role: 'gone', method: 'trust' },
+        ];
+        const checked = async () => {
+          const look = await adapter.look(never, undefined, { published });
+          return look.loginRefusals?.at(-1)?.login.slot === slot && look;
+        };
+        return eventually(checked, { what: 'the check' });
+      };
+      const { loadedHba } = await lookWith('first');
+      await changeLater(hbaFile(), `${own}host all other all reject\n${rules}\n`);
+      expect((await lookWith('second')).loginRefusals).toMatchObject([{ by: 'role' }]);
+      await writeFile(hbaFile(), `# A comment.\n${own}${rules}\n`);
+      await chmod(hbaFile(), 0o600);
+      expect(await judged()).toBe('pg_hba_changed');
+      await adapter.writeLedger({ ...(await adapter.readLedger()), loadedHba: loadedHba! });
+      expect(await judged()).toBe('admitted');
+      await load('');
+      await changeLater(hbaFile(), `${own}${rules}\n`);
+      expect([await judged(), await logsIn()]).toEqual(['pg_hba_changed', false]);
+    });
+
     test('stays refused until the reload, also for an agent that is not a superuser', async () => {
       await primary.query(`create role keeper login replication in role pg_monitor;
         grant select on pg_file_settings, pg_hba_file_rules to keeper;
@@ -182,7 +236,7 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
       onTestFinished(() => adapter.close());
       const refusalsOf = async (...slots: string[]): Promise<number | undefined> => {
         const logins = slots.map((slot, at) => ({ ...login, slot, role: at === 0 ? 'cdc' : 'gone', method: 'trust' }));
-        return (await adapter.look(never, undefined, logins)).loginRefusals?.length;
+        return (await adapter.look(never, undefined, { published: logins })).loginRefusals?.length;
       };
       await eventually(async () => (await refusalsOf('orders')) === 1, { what: 'the refusal' });
       await writeFile(hbaFile(), `${own}${forAgent}\nhost all cdc all trust\n`);
