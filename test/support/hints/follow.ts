@@ -5,6 +5,7 @@ import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { expect } from 'vitest';
 import { assess, type ClusterHealth } from '../../../src/cluster/assessment.ts';
+import { unacknowledgedLosses } from '../../../src/cluster/losses.ts';
 import { doctor } from '../../../src/commands/doctor/doctor.ts';
 import { type Hint, type Step, stepsOf, wordsOfStep } from '../../../src/domain/hints/hint.ts';
 import { example, type StepName } from '../../../src/domain/hints/steps.ts';
@@ -110,9 +111,17 @@ export async function followHint(cluster: Cluster, following: Following): Promis
     for (const one of chosen) await (following.take?.[one.name as StepName]?.(one) ?? takeStep(cluster, member, one));
     await following.afterwards?.();
     await untilOver();
+    if (steps.includes('recreateSlot') || steps.includes('recreateUnknownSlot'))
+      await acknowledgeLosses(cluster, member);
   });
   // A member that is restarting reports nothing.
   await untilOver();
+}
+
+/** The last step after `recreate-slot`, which prints it. */
+async function acknowledgeLosses(cluster: Cluster, member: SandboxMember): Promise<void> {
+  const newest = unacknowledgedLosses(await agentKeys(cluster)).at(-1);
+  if (newest !== undefined) await typeOn(cluster.sandbox, member, `slotkeeper acknowledge-loss ${newest.id}`);
 }
 
 export interface FollowingOutput extends Pick<Following, 'steps' | 'at'> {
