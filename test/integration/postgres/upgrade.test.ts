@@ -3,6 +3,7 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeNewCluster } from '../../../src/commands/upgrade/postgres/new-cluster.ts';
+import { runPgUpgrade } from '../../../src/commands/upgrade/postgres/pg-upgrade.ts';
 import {
   claim,
   expectOldData,
@@ -43,6 +44,13 @@ describe.each((await eachPostgresSince(17)).slice(0, 1))('a server before its up
   test('is followed by one that has neither the role nor the database of its agent yet', async () => {
     const address = { ...work.settings.address, database: 'app' };
     expect(await makeBeside(await made('other-names', { address, credentials: role('keeper', 'secret') }))).toEqual([]);
+  });
+
+  test('is not handed to pg_upgrade with a path that its shell would interpret', async () => {
+    const target = await made('odd', { dataDir: join(server.home, 'new$(exit)') });
+    const { server: facts } = await lookAtOriginal(work, never);
+    const check = { server: facts, binDir: postgres.binDir, mode: 'copy', does: 'check', jobs: 1 } as const;
+    await expect(runPgUpgrade(work, target, check, never)).rejects.toThrow('characters that pg_upgrade cannot handle');
   });
 
   test('lets its agent in without a password, and not on the socket', async () => {
