@@ -73,7 +73,7 @@ groups:
           severity: critical
         annotations:
           summary: A slot on {{ $labels.name }} ({{ $labels.scope }}) is about to lose the WAL that its consumer needs
-          description: If the disk has room, raise max_slot_wal_keep_size at once (a reload is enough), and find out why its consumer does not advance.
+          description: If the disk has room, raise max_slot_wal_keep_size at once (a reload is enough); find out why its consumer does not advance. If the agent sees another cause, such as an open transaction, the hint names it, as for `slot_retains_wal`.
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#wal_retention'
       - alert: SlotkeeperSlotInvalidationNear
         expr: slotkeeper_slot_invalidation_seconds < 3600
@@ -82,7 +82,7 @@ groups:
           severity: critical
         annotations:
           summary: Slot {{ $labels.slot }} on {{ $labels.name }} ({{ $labels.scope }}) will exceed max_slot_wal_keep_size in about {{ $value | humanizeDuration }}
-          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
+          description: "See `slotkeeper status` for the cause. Unless it names a transaction or a standby, start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
       - alert: SlotkeeperConsumersAhead
         expr: slotkeeper_problems{code="consumers_ahead"} > 0
@@ -145,7 +145,7 @@ groups:
           severity: warning
         annotations:
           summary: The slot {{ $labels.slot }} holds {{ $value | humanize1024 }}B of WAL on {{ $labels.name }} ({{ $labels.scope }})
-          description: "Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
+          description: "See `slotkeeper status` for the cause. Unless it names a transaction or a standby, start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
       - alert: SlotkeeperServerSilent
         expr: patroni_postgres_running{job="slotkeeper"} == 0 unless on (scope, name) patroni_is_paused == 1

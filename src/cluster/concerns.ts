@@ -1,6 +1,8 @@
+import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster.ts';
+import { isMostlyConfirmed } from '../domain/consumer.ts';
 import { hint } from '../domain/hints/hint.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
@@ -9,7 +11,7 @@ import { actionOf } from '../domain/runbook/entry.ts';
 import { heldReasonEntries } from '../domain/runbook/held-reasons.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { configIn } from './config.ts';
-import { endangeredConsumersIn } from './consumers.ts';
+import { type Consumer, endangeredConsumersIn } from './consumers.ts';
 import { failoverConcerns } from './failover-concerns.ts';
 import { rankingIn } from './known-servers.ts';
 import { lastCopiesOf, wayBackHint } from './last-copies.ts';
@@ -92,14 +94,33 @@ function absentSlots(keys: ClusterKeys): readonly Concern[] {
 }
 
 function consumerConcerns(keys: ClusterKeys): readonly Concern[] {
-  const near = endangeredConsumersIn(keys);
-  if (near.length === 0) return [];
-  const lags = near.map(({ slot, lagBytes }) => (lagBytes === null ? slot : `${slot} (${sizeText(lagBytes)} behind)`));
-  const found = `max_slot_wal_keep_size will soon invalidate ${listed(lags, 'and', mostNames)}`;
-  const fix = 'start the consumer, or find out why it is slow; to gain time, raise `max_slot_wal_keep_size`';
-  return [
-    { ...ofCluster('consumer', 'error', found, fix), code: 'consumer_behind', names: near.map(({ slot }) => slot) },
-  ];
+  const byCause = grouped(endangeredConsumersIn(keys), (consumer) => retentionFix(keys, consumer));
+  return [...byCause].map(([cause, near]): Concern => {
+    const lags = near.map(({ slot, lagBytes }) =>
+      lagBytes === null ? slot : `${slot} (${sizeText(lagBytes)} behind)`,
+    );
+    const found = `max_slot_wal_keep_size will soon invalidate ${listed(lags, 'and', mostNames)}`;
+    const fix = `${cause}; to gain time, raise \`max_slot_wal_keep_size\``;
+    const names = near.map(({ slot }) => slot);
+    return { ...ofCluster('consumer', 'error', found, fix), code: 'consumer_behind', names };
+  });
+}
+
+/** The keys show whether the consumer is the cause. Only the leader's own problem can name a transaction. */
+function retentionFix(keys: ClusterKeys, { slot, isConnected }: Consumer): string {
+  const status = currentStatus(keys);
+  const positions = {
+    restart: status?.extras?.logical.get(slot)?.restartLsn ?? null,
+    confirmed: status?.slots.get(slot) ?? null,
+    end: status?.optime ?? null,
+  };
+  if (isMostlyConfirmed(positions)) {
+    const look = 'look for an open or prepared transaction on the primary';
+    return isConnected ? `the consumer keeps up, so ${look}` : `start the consumer, and ${look}`;
+  }
+  const problems = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.problems ?? [];
+  if (isConnected && problems.includes('gate_waits')) return 'consumers wait for a standby, so fix gate_waits first';
+  return 'start the consumer, or find out why it is slow';
 }
 
 /** It is no fault if a cascaded standby is left out: consumers never wait for it. */

@@ -75,3 +75,13 @@ export function secondsToInvalidation(report: ConsumerReport, end: Lsn): number 
 
 /** With less time left than this, an operator must act. */
 export const invalidationAlarmSeconds = 3_600;
+
+/** Whether the consumer has confirmed more than half of the WAL that its slot retains. */
+export function isMostlyConfirmed({
+  restart,
+  confirmed,
+  end,
+}: Readonly<Record<'restart' | 'confirmed' | 'end', Lsn | null>>): boolean {
+  if (restart === null || confirmed === null || end === null) return false;
+  return confirmed - restart > end - confirmed;
+}

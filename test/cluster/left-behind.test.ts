@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import {
   timeoutMs,
+  untilAgent,
   untilAllRun,
   untilLeads,
   untilNoProblem,
@@ -55,7 +56,7 @@ describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * tim
     await untilNoProblem(alpha, 'slot_left_behind');
   });
 
-  test('a slot that approaches max_slot_wal_keep_size is reported with its size until it catches up', async () => {
+  test('a slot that approaches max_slot_wal_keep_size is reported with its size and its cause until it catches up', async () => {
     const beta = cluster().member('beta');
     const catchUp = async (): Promise<void> => {
       const [now] = await beta.server.query<{ lsn: string }>('select pg_current_wal_lsn()::text as lsn');
@@ -72,9 +73,24 @@ describe(`slots of a hand-made cluster, PostgreSQL ${major}`, { timeout: 3 * tim
     // The WAL that the promotion skipped would not count.
     await catchUp();
     await beta.server.alterSystem({ max_slot_wal_keep_size: '128MB' });
-    for (let segment = 0; segment < 7; segment += 1)
-      await beta.server.query(`select pg_logical_emit_message(true, 't', ''), pg_switch_wal()`);
-    await untilProblem(beta, 'slot_retains_wal', /orders retains \d+ MB of WAL; max_slot_wal_keep_size invalidates it/);
+    await beta.server.withClient(async (forgotten) => {
+      await forgotten.query('begin');
+      const { rows } = await forgotten.query<{ pid: number }>(
+        `select pg_backend_pid() as pid, pg_logical_emit_message(true, 't', '')`,
+      );
+      for (let segment = 0; segment < 7; segment += 1)
+        await beta.server.query(`select pg_logical_emit_message(true, 't', ''), pg_switch_wal()`);
+      await untilProblem(
+        beta,
+        'slot_retains_wal',
+        /orders retains \d+ MB of WAL; max_slot_wal_keep_size invalidates it/,
+      );
+      await beta.server.query(`select pg_replication_slot_advance('orders', pg_current_wal_lsn())`);
+      await untilAgent(beta, 'the hint to name the transaction', ({ slotkeeper }) =>
+        JSON.stringify(slotkeeper.problems).includes(`the transaction of pid ${rows[0]!.pid} `),
+      );
+      await forgotten.query('commit');
+    });
     await catchUp();
     await untilNoProblem(beta, 'slot_retains_wal');
   });

@@ -10,7 +10,7 @@ import { decodingOf, type ServerLook } from '../../domain/server.ts';
 import { newerFormatProblem } from '../../domain/stored-format.ts';
 import { majorOf, oldestMajor, versionText } from '../../domain/version.ts';
 import { leadProblems } from '../../manage/plan/problems.ts';
-import { hasRoom, retentionProblems, roomProblem } from '../../slots/plan/budget.ts';
+import { hasRoom, roomProblem } from '../../slots/plan/budget.ts';
 import { isDownForCopy } from '../../slots/plan/copy.ts';
 import { isFeedbackOverruled } from '../../slots/plan/feedback.ts';
 import { isTakenByAnother, primaries, rivalsOf, severalPrimaries } from '../../slots/plan/leader-key.ts';
@@ -182,7 +182,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
     });
   }
   if (decodingOf(look) === 'off') problems.push(walLevelProblem(look, view));
-  problems.push(...privilegeProblems(view, look), ...retentionProblems(look), ...pluginProblems(view, look));
+  problems.push(...privilegeProblems(view, look), ...pluginProblems(view, look));
   problems.push(...durabilityProblems(view, look), ...replicationProblems(view), ...retainedWalProblems(view, look));
   problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look), ...failoverProblems(view, look));
   if (look.role === 'standby')

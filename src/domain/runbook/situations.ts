@@ -59,8 +59,8 @@ export const situationEntries = {
   },
   consumer_behind: {
     means:
-      'The consumer of this slot is lagging or disconnected. The primary retains WAL for it until the disk is full or `max_slot_wal_keep_size` is reached.',
-    toDo: hint`Start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or ${example.dropOnPrimary()}.`,
+      'The consumer of this slot is lagging or disconnected, or an open transaction holds the slot back. The primary retains WAL for it until the disk is full or `max_slot_wal_keep_size` is reached.',
+    toDo: hint`See \`slotkeeper status\` for the cause. Unless it names a transaction or a standby, start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or ${example.dropOnPrimary()}.`,
     over: "The slot's lag in `slotkeeper slots` decreases.",
   },
   slot_without_standby: {

@@ -8,6 +8,7 @@ const slotsSayReady = '`slotkeeper slots` shows the slot as `ready` on every sta
 const followPrimary =
   'give its consumer an address that follows the primary, such as that of `slotkeeper connect`; a JVM also needs `-Dsun.net.inetaddr.ttl=1`';
 const newSnapshots = 'give the consumers that have read since the failover new slots and a new snapshot';
+export const findWhyConsumerStands = 'find out why its consumer does not advance';
 
 function withoutOption({ member }: Site): Advice {
   return hint`remove the command-line option that overrides it, and ${step.restartServer(member)}`;
@@ -139,7 +140,9 @@ export const slotProblems = {
   wal_retention: {
     means:
       'A slot retains more WAL than `max_slot_wal_keep_size` allows. The next checkpoint may invalidate it, and its consumer then loses changes.',
-    toDo: 'if the disk has room, raise max_slot_wal_keep_size at once (a reload is enough), and find out why its consumer does not advance',
+    toDo: (_, cause: Advice = findWhyConsumerStands) =>
+      hint`if the disk has room, raise max_slot_wal_keep_size at once (a reload is enough); ${cause}`,
+    also: 'If the agent sees another cause, such as an open transaction, the hint names it, as for `slot_retains_wal`.',
     over: "The slot's lag in `slotkeeper slots` decreases.",
   },
   slot_retains_wal: {
@@ -156,9 +159,20 @@ export const slotProblems = {
         (_, database: string = '<database>') =>
           hint`find out why its consumer does not confirm; if its database is quiet, regularly ${step.writeHeartbeat(database)}`,
       ],
+      transaction: [
+        'If a transaction is open or prepared',
+        (_, transaction: string = 'that transaction', end: Advice = 'end it with the command in the hint') =>
+          hint`the consumer has confirmed most of that WAL, but ${transaction} still holds it: ${end}`,
+      ],
+      confirmed: [
+        'If the agent sees no such transaction',
+        (_, database: string = '<database>') =>
+          hint`the consumer has confirmed most of that WAL, which is released soon after the transactions in it have ended. If none is open and the database is quiet, ${step.writeHeartbeat(database)}`,
+      ],
+      gate: ['If the gate stalls it', 'its consumer waits for a standby; follow the hint for gate_waits'],
       copy: [
         'For a copy on a standby',
-        "let the consumers catch up, or add disk space; if they have caught up, see this standby's log for why the slot does not advance",
+        "fix what the primary reports for that slot, or add disk space; if it reports nothing, see this standby's log for why the slot does not advance",
       ],
       other: [
         'For another slot there',
@@ -170,6 +184,7 @@ export const slotProblems = {
     details: [
       'On the primary it is a warning from 2 GiB, from three quarters of `max_slot_wal_keep_size`, or from half as much as is free in `pg_wal`. If the disk will be full within an hour, it is a warning from a tenth of the free space, and an error from as much as is free.',
       "On a standby it is a warning from 2 GiB more than the primary's slot retains, or from twice as much as is free.",
+      'The hint names the oldest transaction if it has been open for 30 seconds and the consumer has confirmed more than half of the retained WAL.',
       'Nothing below 64 MiB is reported. The free space is ignored while `max_slot_wal_keep_size` would be reached first. On the primary, the WAL that a failover skipped is left out. The estimate uses the last five minutes.',
       'If the problem returns within two minutes, it stays until the slot has kept up for two minutes.',
     ],

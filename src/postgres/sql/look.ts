@@ -327,7 +327,7 @@ SELECT (pg_catalog.json_build_object(
       FROM pg_catalog.pg_stat_activity a WHERE a.backend_xid IS NOT NULL
       UNION ALL SELECT NULL, p.transaction, p.gid, p.database, p.prepared FROM pg_catalog.pg_prepared_xacts p) o
     WHERE o.began < pg_catalog.clock_timestamp() - interval '5 seconds'
-    ORDER BY o.began
+    ORDER BY pg_catalog.age(o.xid) DESC
     LIMIT 1) END,
   'databases', coalesce((
     SELECT pg_catalog.json_agg(d.datname ORDER BY d.datname) FROM pg_catalog.pg_database d WHERE d.datallowconn), '[]')

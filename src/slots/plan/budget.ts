@@ -1,9 +1,8 @@
-import { formatLsn, type Lsn } from '../../domain/lsn.ts';
+import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import { positionOf, type ServerLook } from '../../domain/server.ts';
-import { logicalSlots } from '../../turn/select.ts';
 
 /** Whether `max_replication_slots` leaves room for `more` slots. A standby with too many slots does not start (FACTS 2). */
 export function hasRoom(look: ServerLook, more: number): boolean {
@@ -32,17 +31,4 @@ export function retentionObstacle(look: ServerLook, restartLsn: Lsn): Reason | n
   const reserved = look.settings.walReserve?.bytes ?? 0n;
   if (maxSlotWalKeepBytes === null || held <= maxSlotWalKeepBytes + reserved) return null;
   return { code: 'too_much_wal', start: restartLsn, held, allowed: maxSlotWalKeepBytes };
-}
-
-/** Slots whose WAL the next checkpoint may remove. After that their consumers get nothing any more. */
-export function retentionProblems(look: ServerLook): readonly Problem[] {
-  return logicalSlots(look)
-    .filter((slot) => slot.walStatus === 'unreserved' && !slot.temporary)
-    .map((slot) => ({
-      code: 'wal_retention',
-      subject: slot.name,
-      severity: 'error',
-      what: `the slot ${slot.name} holds more WAL than max_slot_wal_keep_size allows, from ${slot.restartLsn === null ? '?' : formatLsn(slot.restartLsn)} on; the next checkpoint may invalidate it`,
-      fix: hints.wal_retention,
-    }));
 }

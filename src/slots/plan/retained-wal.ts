@@ -2,25 +2,48 @@ import { sizeText } from '../../base/size.ts';
 import type { Retention } from '../../domain/consumer.ts';
 import { type Advice, hint } from '../../domain/hints/hint.ts';
 import { step } from '../../domain/hints/steps.ts';
+import { formatLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
+import { findWhyConsumerStands } from '../../domain/runbook/slot-problems.ts';
 import { positionOf, type ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
-import { followedSlots, localLogical, physicalSlots } from '../../turn/select.ts';
+import { followedSlots, localLogical, logicalSlots, physicalSlots } from '../../turn/select.ts';
 import { siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 import { leastWalBytes, muchWalBytes } from '../view/retention-alarms.ts';
 import { followedTableSyncs } from '../view/table-syncs.ts';
 import { leftBehindProblems } from './left-behind.ts';
+import { fixBesideConsumer } from './retention-causes.ts';
 
 /** Slots that retain much WAL, or WAL that nobody needs. */
 export function retainedWalProblems(view: View, look: ServerLook): readonly Problem[] {
-  return [...logicalProblems(view, look), ...physicalProblems(view, look), ...leftBehindProblems(view, look)];
+  return [
+    ...limitProblems(view, look),
+    ...logicalProblems(view, look),
+    ...physicalProblems(view, look),
+    ...leftBehindProblems(view, look),
+  ];
 }
 
+/** Slots whose WAL the next checkpoint may remove. After that their consumers get nothing any more. */
+function limitProblems(view: View, look: ServerLook): readonly Problem[] {
+  return logicalSlots(look)
+    .filter((slot) => slot.walStatus === 'unreserved' && !slot.temporary)
+    .map((slot) => ({
+      code: 'wal_retention',
+      subject: slot.name,
+      severity: 'error',
+      what: `the slot ${slot.name} holds more WAL than max_slot_wal_keep_size allows, from ${slot.restartLsn === null ? '?' : formatLsn(slot.restartLsn)} on; the next checkpoint may invalidate it`,
+      fix: hints.wal_retention(siteOf(view), fixBesideConsumer(view, look, slot) ?? findWhyConsumerStands),
+    }));
+}
+
+/** The slot that retains most comes first. */
 function logicalProblems(view: View, look: ServerLook): readonly Problem[] {
-  return [...(view.memory.consumerWatch?.alarms ?? [])].flatMap(([name, alarm]): readonly Problem[] => {
+  const alarms = [...(view.memory.consumerWatch?.alarms ?? [])].sort(([, a], [, b]) => b.bytes - a.bytes);
+  return alarms.flatMap(([name, alarm]): readonly Problem[] => {
     const { severity, bytes, isRecurring } = alarm;
     if (severity === null) return [];
     const what = `the slot ${name} retains ${sizeText(bytes)} of WAL${isRecurring ? ', and keeps falling behind' : ''}${outlookOf(alarm)}`;
@@ -53,9 +76,11 @@ function logicalFix(view: View, look: ServerLook, name: string): Advice {
         .some((slot) => slot.name === name) !== false;
     return isOurs ? fixes.copy : fixes.other(site, name);
   }
-  const database = localLogical(look, name)?.database;
-  if (database !== undefined && view.memory.consumerWatch?.reports.get(name)?.isConnected === true)
-    return fixes.connected(site, database);
+  const slot = localLogical(look, name);
+  const otherFix = slot == null ? null : fixBesideConsumer(view, look, slot);
+  if (otherFix !== null) return otherFix;
+  if (slot != null && view.memory.consumerWatch?.reports.get(name)?.isConnected === true)
+    return fixes.connected(site, slot.database);
   const drop = step.dropOnPrimary(name);
   // Without its declaration, the agent drops only a slot that it created.
   return fixes.disconnected(

@@ -27,7 +27,7 @@ export function waitProblems(view: View, look: ServerLook): readonly Problem[] {
   const elsewhere = isLong(view.memory.awaitingSnapshot.sinceMs) ? membersWaiting(view) : [];
   const waiting = [...here, ...elsewhere.map((member) => `slots on ${member}`)];
   if (waiting.length === 0) return [];
-  const { who, end } = inWords(siteOf(view), oldest);
+  const { who, end } = transactionInWords(siteOf(view), oldest);
   return [
     {
       code: 'slot_waits_for_transaction',
@@ -38,7 +38,11 @@ export function waitProblems(view: View, look: ServerLook): readonly Problem[] {
   ];
 }
 
-function inWords(site: Site, transaction: OpenTransaction): { readonly who: string; readonly end: Advice } {
+/** `who` follows the word "transaction". `end`: how to end it. */
+export function transactionInWords(
+  site: Site,
+  transaction: OpenTransaction,
+): { readonly who: string; readonly end: Advice } {
   const { database } = transaction;
   if ('pid' in transaction) {
     const { pid, xid } = transaction;

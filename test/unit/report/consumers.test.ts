@@ -14,7 +14,17 @@ import { invalidationText } from '../../../src/report/summaries/consumers.ts';
 import type { View } from '../../../src/turn/view.ts';
 import { startRest } from '../../support/rest.ts';
 import { after } from '../../support/situations.ts';
-import { aKey, aLogicalSlot, aPrimaryLook, aStandbyLook, aView, nowWallMs, sessionOf } from '../../support/turns.ts';
+import {
+  aKey,
+  aLogicalReport,
+  aLogicalSlot,
+  aPrimaryLook,
+  aStandbyLook,
+  aStatus,
+  aView,
+  nowWallMs,
+  sessionOf,
+} from '../../support/turns.ts';
 
 const mib = 1_024n * 1_024n;
 const debezium: ReplicationClient = {
@@ -251,4 +261,23 @@ test('a slot that reaches its limit within an hour is part of the assessment', (
     );
   expect(found(1_024n * mib)).toEqual(['max_slot_wal_keep_size will soon invalidate orders (123 MB behind)']);
   expect(found(100_000n * mib)).toEqual([]);
+});
+
+test('its hint blames the consumer only if the keys show no other cause', () => {
+  const keys = published(during(120, (second) => ({ client: debezium, end: writing(second) })));
+  const fixWith = (confirmed: bigint, problems: readonly string[]) => {
+    const status = aStatus({ optime: writing(120), slots: new Map([['orders', confirmed]]) });
+    const logical = new Map([['orders', aLogicalReport({ restartLsn: 17n * mib })]]);
+    const key = keys.members.get('alpha')!;
+    const leader = { ...key, value: { ...key.value!, extras: { ...key.value!.extras!, problems } } };
+    const concerns = concernsIn({
+      ...keys,
+      members: new Map(keys.members).set('alpha', leader),
+      status: aKey({ ...status, extras: { ...status.extras!, logical } }),
+    });
+    return concerns.find(({ subject }) => subject === 'consumer')?.fix;
+  };
+  expect(fixWith(17n * mib, [])).toMatch(/^start the consumer, or find out/);
+  expect(fixWith(writing(119), [])).toMatch(/^the consumer keeps up, so look for an open or prepared transaction/);
+  expect(fixWith(17n * mib, ['gate_waits'])).toMatch(/^consumers wait for a standby/);
 });

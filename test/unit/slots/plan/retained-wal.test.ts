@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
-import type { ServerLook } from '../../../../src/domain/server.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
+import type { ReplicationClient, ServerLook } from '../../../../src/domain/server.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { after } from '../../../support/situations.ts';
 import {
@@ -33,9 +34,20 @@ test.each<[string, bigint, boolean, readonly string[], boolean]>([
 
 describe('a logical slot', () => {
   const mib = (count: number): bigint => BigInt(count) << 20n;
+  const aConsumer: ReplicationClient = {
+    applicationName: 'debezium',
+    clientAddress: null,
+    state: 'streaming',
+    syncState: 'async',
+    sentLsn: null,
+    replayLsn: null,
+    slotName: 'orders',
+  };
   interface Moment {
     /** In MiB, like the others. */
     readonly retained: number;
+    readonly unconfirmed?: number;
+    readonly isConnected?: boolean;
     readonly end?: number;
     readonly free?: number;
     readonly limit?: number;
@@ -45,18 +57,21 @@ describe('a logical slot', () => {
   /** The problem after each of these polls, 10 s apart. */
   function problemsAt(moments: readonly Moment[]) {
     let view: View = aView('alpha');
-    return moments.map(({ retained, end = 16 + retained, free, limit, look }) => {
-      const restartLsn = mib(end - retained);
-      const polled = aPrimaryLook({
-        currentLsn: mib(end),
-        slots: [aLogicalSlot({ restartLsn, confirmedFlushLsn: restartLsn })],
-        settings: { ...aPrimaryLook().settings, maxSlotWalKeepBytes: limit === undefined ? null : mib(limit) },
-        ...(free === undefined ? {} : { walFreeBytes: mib(free) }),
-        ...look,
-      });
-      view = after(view, [{ kind: 'look', startedAtMs: view.nowMs + 10_000, look: polled }], 10_000);
-      return plan(view).problems.find(({ code }) => code === 'slot_retains_wal');
-    });
+    return moments.map(
+      ({ retained, unconfirmed = retained, isConnected = false, end = 16 + retained, free, limit, look }) => {
+        const restartLsn = mib(end - retained);
+        const polled = aPrimaryLook({
+          currentLsn: mib(end),
+          slots: [aLogicalSlot({ restartLsn, confirmedFlushLsn: mib(end - unconfirmed), active: isConnected })],
+          replication: isConnected ? [aConsumer] : [],
+          settings: { ...aPrimaryLook().settings, maxSlotWalKeepBytes: limit === undefined ? null : mib(limit) },
+          ...(free === undefined ? {} : { walFreeBytes: mib(free) }),
+          ...look,
+        });
+        view = after(view, [{ kind: 'look', startedAtMs: view.nowMs + 10_000, look: polled }], 10_000);
+        return plan(view).problems.find(({ code }) => code === 'slot_retains_wal');
+      },
+    );
   }
   const skipWindow = { from: mib(16), beyond: mib(520), slots: [], commits: 'none' } as const;
 
@@ -101,6 +116,25 @@ describe('a logical slot', () => {
   ])('that retains %s', (_name, moments, expected) => {
     const problem = problemsAt(moments).at(-1);
     expect(problem && `${problem.severity}: ${problem.what}`).toBe(expected);
+  });
+
+  const open = { pid: 77, xid: '900', database: 'shop', ageMs: 600_000 };
+  const prepared = { gid: 'pay', database: 'shop', ageMs: 600_000 };
+  test.each<[string, number, ServerLook['oldestTransaction'], RegExp]>([
+    ['an open transaction', 1, open, /transaction of pid 77 in database shop .*pg_terminate_backend/],
+    ['a prepared one', 1, prepared, /transaction prepared as 'pay' .*ROLLBACK PREPARED/],
+    ['no transaction that has only just begun', 1, { ...open, ageMs: 6_000 }, /^the consumer has confirmed.*heartbeat/],
+    ['the consumer, if it has confirmed little', 2_000, open, /^find out why its consumer does not confirm/],
+  ])('has a hint that names %s', (_name, unconfirmed, oldestTransaction, expected) => {
+    const [problem] = problemsAt([{ retained: 2_560, unconfirmed, isConnected: true, look: { oldestTransaction } }]);
+    expect(textOf(problem!.fix)).toMatch(expected);
+  });
+
+  test('does not blame a transaction that began after the consumer had left', () => {
+    const slot = { retained: 2_560, unconfirmed: 1 };
+    const away = Array<Moment>(6).fill({ ...slot, look: { oldestTransaction: { ...open, ageMs: 35_000 } } });
+    const problem = problemsAt([{ ...slot, isConnected: true }, ...away]).at(-1);
+    expect(textOf(problem!.fix)).toMatch(/^start its consumer/);
   });
 
   const reported = (sizes: readonly number[]): string =>
