@@ -9,7 +9,7 @@ import { findConsul } from '../sandbox/locate.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
 
-const sql = /^(?:ALTER|COMMIT|GRANT|ROLLBACK|SELECT) /;
+const sql = /^(?:ALTER|COMMIT|COPY|GRANT|ROLLBACK|SELECT) /;
 
 /** The commands in what mends something, in their order. */
 export function commandsIn(fix: Advice): readonly string[] {
@@ -18,7 +18,7 @@ export function commandsIn(fix: Advice): readonly string[] {
     .map(({ text }) => text);
 }
 
-/** Types a command as it stands, on the host of that member: SQL at the prompt of psql, anything else at that of a shell. */
+/** Types a command as it stands, on the host of that member: SQL after `psql -c`, anything else at the prompt of a shell. */
 export async function typeOn(
   sandbox: Sandbox,
   { server, agent, consul }: SandboxMember,
@@ -29,8 +29,7 @@ export async function typeOn(
   },
 ): Promise<void> {
   if (user === 'superuser') {
-    const psql = [join(server.binDir, 'psql'), '-X', '-v', 'ON_ERROR_STOP=1', server.connUrl(database ?? 'postgres')];
-    await run('sh', ['-c', `printf '%s\\n' "$0" | "$@"`, command, ...psql]);
+    await run(join(server.binDir, 'psql'), ['-X', '-c', command, server.connUrl(database ?? 'postgres')]);
     return;
   }
   const folder = await mkdtemp(join(sandbox.folder, 'typed-'));

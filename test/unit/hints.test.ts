@@ -92,6 +92,29 @@ test('advice has a command that changes something only as a step', () => {
   expect(changing).toEqual([]);
 });
 
+// The tests that follow a step run it with `psql -c`.
+test('every step in SQL works after psql -c and at its prompt', () => {
+  const steps = Object.values(example).flatMap((define) => define().steps);
+  const commands = steps.flatMap(({ user, command }) => (user === 'superuser' ? (command ?? []) : []));
+  const fails = (command: string): boolean => {
+    const bare = command.replaceAll(/\$\$.*\$\$|'[^']*'|"[^"]*"/g, 'x');
+    const statements = bare.split(/(?<=;) /);
+    const refusesTransaction = /^(ALTER SYSTEM|(COMMIT|ROLLBACK) PREPARED|VACUUM|\w+ (DATABASE|SUBSCRIPTION))/;
+    if (bare.includes('\\') || !bare.endsWith(';')) return true;
+    return statements.length > 1 && statements.some((one) => refusesTransaction.test(one));
+  };
+  expect(commands.length).toBeGreaterThan(20);
+  expect(commands.filter(fails)).toEqual([]);
+});
+
+test('a script gets the reload with the change of a setting', () => {
+  expect(onlyCommandOf(step.alterSystem('beta', 'fsync', 'on', true))).toBe(
+    "ALTER SYSTEM SET fsync = 'on'; SELECT pg_reload_conf();",
+  );
+  expect(onlyCommandOf(step.resetSystem('beta', 'fsync'))).toBe('ALTER SYSTEM RESET fsync; SELECT pg_reload_conf();');
+  expect(onlyCommandOf(hint`${step.reloadServer('beta')}, then ${step.reloadServer('gamma')}`)).toBeNull();
+});
+
 test('a hint names the host, the database, the user and each risk once', () => {
   const drops = joined([step.dropOnStandby('beta', 'a'), step.dropOnPrimary('a')], ' and ');
   expect(textOf(hint`Wait. ${step.writeHeartbeat('shop')}, or ${drops}.`)).toBe(

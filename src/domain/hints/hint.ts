@@ -89,13 +89,20 @@ export function textOf(advice: Advice | null): string | null {
   return advice.words.replace(/^run (`[^`]+`)$/, '$1');
 }
 
-/** The command, if the advice is nothing else and the command needs no other host or database than that of the finding. */
+/**
+ * The command, if the advice is nothing else and the command needs no other host or database than that of the finding. SQL steps
+ * that follow each other on one server are one script.
+ */
 export function onlyCommandOf(advice: Advice | null): string | null {
   if (advice === null) return null;
   if (typeof advice === 'string') return onlyCommandIn(advice);
   const [step, ...others] = advice.steps;
-  if (step === undefined || others.length > 0 || advice.words !== wordsOfStep(step)) return null;
-  return (step.on === 'any' || step.on === 'member') && step.database === null ? step.command : null;
+  if (step === undefined || advice.words !== advice.steps.map(wordsOfStep).join(', then ')) return null;
+  const isLocal = ({ on, database }: Step): boolean => (on === 'any' || on === 'member') && database === null;
+  const isSqlThere = ({ user, member }: Step): boolean => user === 'superuser' && member === step.member;
+  if (!advice.steps.every(isLocal)) return null;
+  if (others.length === 0) return step.command;
+  return advice.steps.every(isSqlThere) ? advice.steps.map(({ command }) => command).join(' ') : null;
 }
 
 /** For JSON: `fix` is always text, and `hint` is the value if there are steps. */

@@ -1,9 +1,13 @@
 // Steps in SQL. A hint may be pasted late or on the wrong host, so a statement that destroys something carries its precondition.
+//
+// Each works at the prompt of psql and after `psql -c`. The latter takes no backslash command after SQL, and runs its statements
+// in one transaction, which `ALTER SYSTEM` refuses. So the reload is a step of its own.
 
-import { identifiers, serverIdentifier, settingNames, shell, sql } from '../../base/command.ts';
+import { type Command, identifiers, serverIdentifier, settingNames, shell, sql } from '../../base/command.ts';
 import { heartbeat } from '../heartbeat.ts';
 import { copyTableAgain } from '../table-sync.ts';
 import { anywhere, named, onHost, run, sqlOn, sqlOnPrimary } from './define.ts';
+import { hint, type Hint } from './hint.ts';
 
 /** A list is written whole, so it must include the entries that the server has now. */
 export type ParameterValue = string | number | readonly string[];
@@ -13,26 +17,28 @@ const anyRole = '"<role>"';
 const dropRisk = 'whatever still needs a dropped slot cannot continue';
 const preparedRisk = 'the other participants of that transaction may have decided otherwise';
 
-export const sqlSteps = named({
-  alterSystem: (
-    member: string = '<member>',
-    name: string = '<setting>',
-    value: ParameterValue = '<value>',
-    reloads: boolean = true,
-  ) => {
-    const { text } =
-      sql`ALTER SYSTEM SET ${settingNames([name])} = ${typeof value === 'object' ? identifiers(value) : value};`;
-    return run({ text: reloads ? `${text} SELECT pg_reload_conf();` : text }, sqlOn(member));
-  },
-  /** Right in every mode: no file overrides `ALTER SYSTEM`. */
-  resetSystem: (member: string = '<member>', name: string = '<setting>') =>
-    run(sql`ALTER SYSTEM RESET ${settingNames([name])}; SELECT pg_reload_conf();`, sqlOn(member)),
-  /** The last host and port take effect, so the standby keeps its other options. That does not hold for a URI or `hostaddr`. */
-  repoint: (member: string = '<member>', host: string = '<host>', port: number | string = '<port>') =>
+/**
+ * `ALTER SYSTEM` takes only a constant and cannot run in a function, and the old value may contain a password that no hint may show.
+ * So the server appends the new value to the file itself, as `pg_basebackup -R` does. COPY doubles backslashes as that file needs.
+ */
+function appendAddress(host: string, port: number | string): Command {
+  const line = sql`format('primary_conninfo = ''%s''', replace(old || ${` host=${host} port=${port}`}, '''', ''''''))`;
+  const isAllowed = sql`current_setting('allow_alter_system', true) IS DISTINCT FROM 'off'`;
+  const hasPlainAddress = sql`NOT old ~ '^postgres(ql)?:|hostaddr'`;
+  const query = `SELECT ${line.text} FROM current_setting('primary_conninfo') old WHERE ${hasPlainAddress.text} AND ${isAllowed.text}`;
+  return { text: `COPY (${query}) TO PROGRAM '(echo; cat) >> postgresql.auto.conf';` };
+}
+
+const statements = named({
+  alterSystem: (member: string, name: string, value: ParameterValue) =>
     run(
-      sql`SELECT format('ALTER SYSTEM SET primary_conninfo = %L', old || ${` host=${host} port=${port}`}) FROM current_setting('primary_conninfo') old WHERE old !~ '^postgres(ql)?:|hostaddr' \\gexec`,
+      sql`ALTER SYSTEM SET ${settingNames([name])} = ${typeof value === 'object' ? identifiers(value) : value};`,
       sqlOn(member),
     ),
+  resetSystem: (member: string, name: string) => run(sql`ALTER SYSTEM RESET ${settingNames([name])};`, sqlOn(member)),
+  /** The last host and port take effect, so the standby keeps its other options. That does not hold for a URI or `hostaddr`. */
+  repoint: (member: string = '<member>', host: string = '<host>', port: number | string = '<port>') =>
+    run(appendAddress(host, port), sqlOn(member)),
   reloadServer: (member: string = '<member>') => run(sql`SELECT pg_reload_conf();`, sqlOn(member)),
   /** The file's last line may lack its newline. */
   admitLogin: (member: string = '<member>', line: string = '<line>', file: string = 'pg_hba.conf') =>
@@ -120,3 +126,23 @@ export const sqlSteps = named({
       'the table is emptied',
     ),
 });
+
+function thenReload(change: Hint, member: string): Hint {
+  return hint`${change}, then ${statements.reloadServer(member)}`;
+}
+
+export const sqlSteps = {
+  ...statements,
+  alterSystem: (
+    member: string = '<member>',
+    name: string = '<setting>',
+    value: ParameterValue = '<value>',
+    reloads: boolean = true,
+  ): Hint => {
+    const change = statements.alterSystem(member, name, value);
+    return reloads ? thenReload(change, member) : change;
+  },
+  /** Right in every mode: no file overrides `ALTER SYSTEM`. */
+  resetSystem: (member: string = '<member>', name: string = '<setting>'): Hint =>
+    thenReload(statements.resetSystem(member, name), member),
+};

@@ -143,7 +143,7 @@ export const clusterProblems = {
         ({ mode, member }, host: string = '<host>', port: number | string = '<port>') =>
           mode !== 'observe'
             ? ''
-            : hint`${step.repoint(member, host, port)}, then ${step.reloadServer(member)}. If primary_conninfo is a URI or has hostaddr, edit the address in it instead`,
+            : hint`${step.repoint(member, host, port)}, then ${step.reloadServer(member)}. If the first prints COPY 0, as for a URI or hostaddr, edit the address in primary_conninfo instead`,
       ],
       removed: [
         'If its slot there is invalidated',

@@ -61,7 +61,13 @@ describe('the advice of the ranking, with ha: observe', () => {
     expect(refusals).toHaveLength(1);
     const primary = await onlyPrimary(cluster());
     await untilLeads(cluster(), primary.name);
+    const { server: follower } = member(primary.name === 'beta' ? 'gamma' : 'beta');
+    const conninfo = async (): Promise<string> =>
+      (await follower.query<{ primary_conninfo: string }>('show primary_conninfo'))[0]!.primary_conninfo;
+    const awkward = String.raw`${await conninfo()} fallback_application_name='it\'s \\ #1'`;
+    await follower.alterSystem({ primary_conninfo: awkward });
     await followHint(cluster(), { steps: ['repoint', 'reloadServer'], at: primary.name, subject: 'stream' });
+    expect(await conninfo()).toContain(`${awkward} host=`);
     await slotkeeper(primary, 'forget-member', 'alpha');
   });
 

@@ -90,17 +90,18 @@ export class Operator {
     );
   }
 
-  /** Runs `doctor` on each host and types the first command of each hint, once. Resolves to all that it reported. */
+  /** Runs `doctor` on each host and types the first command of each hint, once, with its reload. Resolves to all that it reported. */
   async followHints(): Promise<readonly Hint[]> {
     const all: Hint[] = [];
     for (const member of this.#cluster.members.values()) {
       const hints = await this.doctor(member);
       all.push(...hints);
       for (const { advice } of hints.filter((hint) => hint.member === null || hint.member === member.name)) {
-        const [command] = commandsIn(advice ?? '');
+        const [command, next] = commandsIn(advice ?? '');
         if (command === undefined || this.#typed.has(`${member.name} ${command}`)) continue;
         this.#typed.add(`${member.name} ${command}`);
         await typeOn(this.#cluster.sandbox, member, command);
+        if (next === 'SELECT pg_reload_conf();') await typeOn(this.#cluster.sandbox, member, next);
       }
     }
     return all;

@@ -60,12 +60,12 @@ describe('settings', () => {
     [
       {},
       { full_page_writes: 'off' },
-      "run `ALTER SYSTEM SET full_page_writes = 'on'; SELECT pg_reload_conf();` on beta as a superuser",
+      "run `ALTER SYSTEM SET full_page_writes = 'on';` on beta as a superuser, then run `SELECT pg_reload_conf();` on beta as a superuser",
     ],
     [
       { wal_keep_size: '0', max_wal_size: '4096' },
       {},
-      "run `ALTER SYSTEM SET wal_keep_size = '4096MB'; SELECT pg_reload_conf();` on alpha as a superuser",
+      "run `ALTER SYSTEM SET wal_keep_size = '4096MB';` on alpha as a superuser, then run `SELECT pg_reload_conf();` on alpha as a superuser",
     ],
     [
       {},

@@ -49,7 +49,7 @@ describe('hints that restart a server or an agent, with ha: manage', { timeout: 
   test('fsync: ALTER SYSTEM is undone', async () => {
     const [leader] = await protectedPair(cluster());
     await leader.server.alterSystem({ fsync: 'off' });
-    await followHint(cluster(), { steps: ['resetSystem'], at: leader.name, subject: 'fsync' });
+    await followHint(cluster(), { steps: ['resetSystem', 'reloadServer'], at: leader.name, subject: 'fsync' });
     expect(await leader.server.query('show fsync')).toEqual([{ fsync: 'on' }]);
   });
 
@@ -60,7 +60,7 @@ describe('hints that restart a server or an agent, with ha: manage', { timeout: 
     await standby.agent.start();
     await protectedPair(cluster());
     await followHint(cluster(), {
-      steps: ['resetSystem', 'reinit'],
+      steps: ['resetSystem', 'reloadServer', 'reinit'],
       at: standby.name,
       subject: 'fsync',
       runbook: { code: 'fsync', values: { scope: 'test', member: standby.name } },

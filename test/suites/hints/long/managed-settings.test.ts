@@ -20,14 +20,18 @@ describe('hints about the settings of a managed cluster', () => {
     await cluster().startAgents();
     const [leader] = await protectedPair(cluster());
     await leader.server.alterSystem({ full_page_writes: 'off' });
-    await followHint(cluster(), { steps: ['resetSystem'], at: leader.name, subject: 'full_page_writes' });
+    await followHint(cluster(), {
+      steps: ['resetSystem', 'reloadServer'],
+      at: leader.name,
+      subject: 'full_page_writes',
+    });
   });
 
   test('ALTER SYSTEM overrides a parameter of the cluster, and is undone', async () => {
     const [, standby] = await protectedPair(cluster());
     await standby.server.alterSystem({ work_mem: '5MB' });
     await set('postgresql.parameters.work_mem=6MB');
-    await followHint(cluster(), { steps: ['resetSystem'], at: standby.name, subject: 'parameters' });
+    await followHint(cluster(), { steps: ['resetSystem', 'reloadServer'], at: standby.name, subject: 'parameters' });
     await expect.poll(() => standby.server.query('show work_mem'), { timeout: 15_000 }).toEqual([{ work_mem: '6MB' }]);
   });
 
@@ -85,6 +89,10 @@ describe('hints about the settings of a managed cluster', () => {
     const [leader] = await protectedPair(cluster());
     await set('synchronous_mode=on');
     await leader.server.alterSystem({ synchronous_commit: 'local' });
-    await followHint(cluster(), { steps: ['resetSystem'], at: leader.name, subject: 'synchronous_commit' });
+    await followHint(cluster(), {
+      steps: ['resetSystem', 'reloadServer'],
+      at: leader.name,
+      subject: 'synchronous_commit',
+    });
   });
 });

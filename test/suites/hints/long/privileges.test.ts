@@ -48,7 +48,7 @@ describe('hints for an agent whose role is no superuser, with ha: observe', () =
 
   test('hot_standby_feedback', () =>
     followHint(cluster(), {
-      steps: ['alterSystem'],
+      steps: ['alterSystem', 'reloadServer'],
       at: 'beta',
       subject: 'hot_standby_feedback',
       afterwards: () => consumeUntilCopied(cluster()),
@@ -77,7 +77,7 @@ describe('hints for an agent whose role is no superuser, with ha: observe', () =
 
   test('native_setting: sync_replication_slots', () =>
     followHint(cluster(), {
-      steps: ['alterSystem'],
+      steps: ['alterSystem', 'reloadServer'],
       at: 'beta',
       subject: 'native_setting',
       afterwards: () =>

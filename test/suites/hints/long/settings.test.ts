@@ -56,7 +56,7 @@ describe('hints that change a setting, with ha: observe', () => {
   test('primary_slot_name', async () => {
     await beta().server.alterSystem({ primary_slot_name: '' });
     await followHint(cluster(), {
-      steps: ['alterSystem'],
+      steps: ['alterSystem', 'reloadServer'],
       at: 'beta',
       subject: 'primary_slot_name',
       afterwards: () => untilStreamsThrough('beta'),
@@ -112,7 +112,7 @@ describe('hints that change a setting, with ha: observe', () => {
   test("gate_waits: somebody else's list names a slot that no standby uses", async () => {
     await alpha().server.query(`select pg_create_logical_replication_slot('marked', 'pgoutput', false, false, true)`);
     await alpha().server.alterSystem({ synchronized_standby_slots: 'beta,alpha' });
-    await followHint(cluster(), { steps: ['alterSystem'], at: 'alpha', subject: 'gate_waits' });
+    await followHint(cluster(), { steps: ['alterSystem', 'reloadServer'], at: 'alpha', subject: 'gate_waits' });
     expect(await alpha().server.query('show synchronized_standby_slots')).toEqual([
       { synchronized_standby_slots: 'beta' },
     ]);
@@ -147,7 +147,7 @@ describe('hints for a new cluster, with ha: observe on PostgreSQL 18', () => {
 
   test('primary_slot_name, where the physical slot does not exist yet', () =>
     followHint(cluster(), {
-      steps: ['declarePhysicalSlots', 'alterSystem'],
+      steps: ['declarePhysicalSlots', 'alterSystem', 'reloadServer'],
       at: 'beta',
       subject: 'primary_slot_name',
       afterwards: () => consumeUntilCopied(cluster()),
@@ -164,7 +164,7 @@ describe('hints for a new cluster, with ha: observe on PostgreSQL 18', () => {
   test('output_plugin_refused', async () => {
     await beta().server.alterSystem({ output_plugin_libraries: 'pgoutput' });
     await followHint(cluster(), {
-      steps: ['alterSystem'],
+      steps: ['alterSystem', 'reloadServer'],
       at: 'beta',
       subject: 'output_plugin_refused',
       afterwards: () => untilCopied(cluster(), 'orders'),

@@ -25,12 +25,12 @@ describe('an output plugin that the server refuses', () => {
     expect(problemsOf(withLook('beta', listing([])))).toEqual([
       [
         'output_plugin_refused',
-        `run \`ALTER SYSTEM SET output_plugin_libraries = ${plugin}; SELECT pg_reload_conf();\` on beta as a superuser`,
+        `run \`ALTER SYSTEM SET output_plugin_libraries = ${plugin};\` on beta as a superuser, then run \`SELECT pg_reload_conf();\` on beta as a superuser`,
       ],
     ]);
     expect(problemsOf(refused)).toContainEqual([
       'output_plugin_refused',
-      'run `ALTER SYSTEM SET output_plugin_libraries = pgoutput, "$libdir/other", wal2json; SELECT pg_reload_conf();` on beta as a superuser',
+      'run `ALTER SYSTEM SET output_plugin_libraries = pgoutput, "$libdir/other", wal2json;` on beta as a superuser, then run `SELECT pg_reload_conf();` on beta as a superuser',
     ]);
   });
 
