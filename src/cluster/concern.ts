@@ -62,3 +62,8 @@ export function ofCluster(
 
 /** The first few of many names are enough in a sentence. */
 export const mostNames = 5;
+
+/** The one slot that the concern is about; null = none, or several. */
+export function onlyNameOf({ names = [] }: Concern): string | null {
+  return names.length === 1 ? (names[0] ?? null) : null;
+}

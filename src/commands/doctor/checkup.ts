@@ -1,6 +1,6 @@
 import type { Turn } from '../../agent/plan/plan.ts';
 import { inProse } from '../../base/command.ts';
-import type { Concern } from '../../cluster/concern.ts';
+import { type Concern, onlyNameOf } from '../../cluster/concern.ts';
 import { clusterConfigOf, configIn } from '../../cluster/config.ts';
 import { verdictConcerns } from '../../cluster/member-concerns.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
@@ -11,6 +11,7 @@ import { stoppedServerHint } from '../../cluster/way-back.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
 import { checkStateOf } from '../../domain/check.ts';
 import { type ClusterKeys, leaderName, noKeys } from '../../domain/cluster.ts';
+import { folded } from '../../domain/folded.ts';
 import { type Advice, hint, textOf } from '../../domain/hints/hint.ts';
 import type { Site } from '../../domain/hints/site.ts';
 import { step } from '../../domain/hints/steps.ts';
@@ -35,14 +36,16 @@ export interface Finding {
   readonly member: string | null;
   readonly subject: string;
   readonly state: 'ok' | Problem['severity'];
+  /** The slot or other object, if a subject can have a finding for each. */
+  readonly about?: string;
   readonly found: string;
   readonly fix: Advice | null;
   /** Present if only this optional procedure needs the fix. The state is then `ok`, and `warning` in JSON. */
   readonly needed_for?: 'rejoin';
 }
 
-export function findingOf(member: string | null, { code, severity, what, fix }: Problem): Finding {
-  return { member, subject: code, state: severity, found: what, fix };
+export function findingOf(member: string | null, { code, subject: about, severity, what, fix }: Problem): Finding {
+  return { member, subject: code, state: severity, found: what, fix, ...(about === undefined ? {} : { about }) };
 }
 
 function about(subject: string, state: Finding['state'], found: string, fix: Advice | null = null): Finding {
@@ -50,8 +53,21 @@ function about(subject: string, state: Finding['state'], found: string, fix: Adv
 }
 
 /** A concern of the assessment, without the fields that only other reports use. */
-export function findingOfConcern({ member, subject, state, found, fix }: Concern): Finding {
-  return { member, subject, state, found, fix };
+export function findingOfConcern(concern: Concern): Finding {
+  const { member, subject, state, found, fix } = concern;
+  const about = onlyNameOf(concern);
+  return { member, subject, state, found, fix, ...(about === null ? {} : { about }) };
+}
+
+/** For a person: one finding for a problem that many slots have. */
+export function foldedFindings(findings: readonly Finding[]): readonly Finding[] {
+  const folds = folded(findings, ({ member, subject, state, about = null, found, fix }) => ({
+    about,
+    kind: [member, subject, state],
+    text: found,
+    fix,
+  }));
+  return folds.map(({ first, note }) => ({ ...first, found: first.found + note }));
 }
 
 /**

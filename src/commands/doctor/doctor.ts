@@ -23,7 +23,7 @@ import { programVersion } from '../version.ts';
 import { barrierFindings } from './barrier-checkup.ts';
 import { patroniKeys } from './beside-patroni.ts';
 import { bootUnitFinding, bootUnits } from './boot-units.ts';
-import { clusterFindings, type Finding, localFindings, merged, restFinding } from './checkup.ts';
+import { clusterFindings, type Finding, localFindings, foldedFindings, merged, restFinding } from './checkup.ts';
 import { consulFindings } from './consul-checkup.ts';
 import { dataFindings } from './data-checkup.ts';
 import { environmentFindings } from './environment-checkup.ts';
@@ -194,12 +194,13 @@ const optionalMark = { text: 'note   ', colour: 'green' } as const;
 
 /** Grouped by member, the findings on the cluster first; `here` is the member whose server was examined. The summary begins with `worst`. */
 export function findingLines(
-  findings: readonly Finding[],
+  all: readonly Finding[],
   scope: string,
   here: string,
   fitting: Fitting,
   worst: readonly string[] = [],
 ): readonly string[] {
+  const findings = foldedFindings(all);
   const optional = findings.filter((finding) => finding.needed_for === 'rejoin');
   const members = [...new Set(findings.map(({ member }) => member))].sort((a, b) => rank(a, here) - rank(b, here));
   const count = (state: Finding['state']): string => {

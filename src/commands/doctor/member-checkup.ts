@@ -13,7 +13,8 @@ import { findingOf, slotFinding, type Finding } from './checkup.ts';
 
 /** A member that does not answer must not keep a person waiting. */
 const answerTimeoutMs = 3_000;
-const mostProblems = 100;
+/** Several for each of a thousand slots. */
+const mostProblems = 5_000;
 export const noCertificates: RestAccess = {
   credentials: null,
   insecure: false,

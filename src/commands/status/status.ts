@@ -1,6 +1,7 @@
 import { headlineOf, healthWord } from '../../agent/plan/assessment-words.ts';
 import { sayOutlook } from '../../agent/plan/outlook-words.ts';
 import { restartAdvice, sayRestart } from '../../agent/plan/restart-advice.ts';
+import { listed } from '../../base/listed.ts';
 import { printable } from '../../base/printable.ts';
 import { assess, concernsBesideOutlook } from '../../cluster/assessment.ts';
 import { type Outlook, withoutConsul } from '../../cluster/outlook.ts';
@@ -9,6 +10,7 @@ import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { RestAccess } from '../../config/sections/ctl.ts';
 import { ConsulError } from '../../consul/port.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { folded } from '../../domain/folded.ts';
 import { textOf, withFixAsText } from '../../domain/hints/hint.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { askMember } from '../../peer/member-rest.ts';
@@ -16,7 +18,7 @@ import { failoverText, failoverToJson } from '../../report/summaries/failover-wo
 import { failoversOf } from '../../report/summaries/failovers.ts';
 import { outlookToJson } from '../../report/summaries/outlook-json.ts';
 import { accessFor, withCluster } from '../cluster.ts';
-import { type Finding, merged } from '../doctor/checkup.ts';
+import { type Finding, foldedFindings, merged } from '../doctor/checkup.ts';
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { adviceLines } from '../terminal/advice-lines.ts';
 import { toJson } from '../terminal/json.ts';
@@ -29,6 +31,7 @@ import { fixBelow, repeatsLoss, repeatsOutlook } from './repeats.ts';
 
 /** If there are more slots than this, those without trouble are only counted. */
 const mostSlots = 20;
+const mostNamesInRow = 3;
 
 /** `slotkeeper status`: the worst problem, what happens if the primary dies now, all problems with their fixes, the members and the slots. */
 export async function status(
@@ -101,7 +104,9 @@ export function statusLines({ keys, wrong, members }: Status, fitting: Fitting):
   return [
     ...headlineOf(assess(keys)).flatMap((line) => adviceLines('', line, fitting)),
     `Health: ${paint(healthWord({ health }), healthColours[health], fitting)}`,
-    ...wrong.flatMap((finding) => findingLines({ ...finding, fix: fixBelow(headline, finding.fix) }, fitting)),
+    ...foldedFindings(wrong).flatMap((finding) =>
+      findingLines({ ...finding, fix: fixBelow(headline, finding.fix) }, fitting),
+    ),
     ...(health === 'unknown' ? [] : memberTable(keys, members, outlook, fitting)),
     ...slotTable(outlook, fitting),
     ...failoverLines(keys, fitting),
@@ -173,8 +178,14 @@ function slotTable(outlook: Outlook, fitting: Fitting): readonly string[] {
   if (slots.length === 0) return [];
   const sorted = slots.toSorted((a, b) => Number(isHarmless(a)) - Number(isHarmless(b)));
   const shown = sorted.filter((slot, index) => index < mostSlots || !isHarmless(slot));
-  const rows = shown.map(({ slot, outcome, on, reason }): readonly Cell[] => [
-    slot,
+  const folds = folded(shown, (slot) => ({
+    about: isHarmless(slot) ? null : slot.slot,
+    kind: [slot.outcome, slot.on],
+    text: slot.reason === null ? '' : sentenceOf(slot.reason),
+    fix: null,
+  }));
+  const rows = folds.map(({ first: { slot, outcome, on, reason }, names }): readonly Cell[] => [
+    names.length > 1 ? listed(names, 'and', mostNamesInRow) : slot,
     onlyStalls({ reason }) ? { text: 'stalls', colour: 'red' } : outcomeWords[outcome],
     reason === null ? '' : `${on}: ${sentenceOf(reason)}`,
   ]);

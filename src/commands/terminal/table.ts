@@ -44,9 +44,10 @@ export function textOf(cell: Cell): string {
 
 /**
  * A table in lines of `+`, `-` and `|`, like patronictl's. The contents of the cells are made safe to print. If the
- * last column does not fit beside the others, its texts are below their rows.
+ * last column does not fit beside the others, its texts are below their rows. If the others do not fit either, each cell has a line.
  */
-export function tableLines({ title, columns, rows }: Table, fitting: Fitting): readonly string[] {
+export function tableLines(table: Table, fitting: Fitting): readonly string[] {
+  const { title, columns, rows } = table;
   const texts = rows.map((row) => columns.map((_, at) => printable(textOf(row[at] ?? ''))));
   const all = [columns.map(({ name }) => name), ...texts];
   const fitted = widthsOf(all, fitting.columns);
@@ -56,6 +57,8 @@ export function tableLines({ title, columns, rows }: Table, fitting: Fitting): r
       all.map((cells) => cells.slice(0, -1)),
       fitting.columns ?? 0,
     );
+  if (fitted === null && (widths.length === 0 || widthOf(widths) > (fitting.columns ?? 0)))
+    return recordLines(table, fitting);
   const linesOf = (cells: readonly string[], row: readonly Cell[]): readonly string[] => {
     const wrapped = widths.map((width, at) => wrap(cells[at] ?? '', width));
     const height = Math.max(...wrapped.map((lines) => lines.length));
@@ -75,7 +78,22 @@ export function tableLines({ title, columns, rows }: Table, fitting: Fitting): r
     return wrap(`${columns.at(-1)?.name ?? ''}: ${text}`, room).map((line) => `|   ${pad(line, room, 'left')} |`);
   };
   const body = rows.flatMap((row, at) => [...linesOf(texts[at] ?? [], row), ...below(texts[at]?.at(-1) ?? '')]);
-  return [withTitle(rule, title), ...linesOf(all[0] ?? [], []), rule, ...body, rule];
+  return [...withTitle(rule, title, fitting), ...linesOf(all[0] ?? [], []), rule, ...body, rule];
+}
+
+/** Like the expanded display of psql. */
+function recordLines({ title, columns, rows }: Table, fitting: Fitting): readonly string[] {
+  const room = fitting.columns ?? Infinity;
+  const cellLines = (name: string, cell: Cell): readonly string[] => {
+    if (textOf(cell) === '') return [];
+    const colour = typeof cell === 'object' ? cell.colour : undefined;
+    return wrap(printable(`${name}: ${textOf(cell)}`), room - 2)
+      .map((line, at) => (at === 0 ? line : `  ${line}`))
+      .map((line) => (colour === undefined ? line : paint(line, colour, fitting)));
+  };
+  const rule = '-'.repeat(Math.min(room, narrowestLast));
+  const records = rows.flatMap((row) => [rule, ...columns.flatMap(({ name }, at) => cellLines(name, row[at] ?? ''))]);
+  return [...(title === null ? [] : wrap(printable(title), room)), ...records, rule];
 }
 
 /** The widths of the texts. If the table has to be narrower, the last column shrinks first, then the others; null = that is not enough. */
@@ -124,9 +142,11 @@ function longestWords(rows: readonly (readonly string[])[]): readonly number[] {
   );
 }
 
-function withTitle(rule: string, title: string | null): string {
-  const safe = title === null ? '' : `+ ${printable(title)} `;
-  return safe.length < rule.length ? safe + rule.slice(safe.length) : safe;
+function withTitle(rule: string, title: string | null, { columns }: Fitting): readonly string[] {
+  if (title === null) return [rule];
+  const safe = `+ ${printable(title)} `;
+  if (columns !== null && lengthOf(safe) > columns) return [...wrap(printable(title), columns), rule];
+  return [safe + rule.slice(lengthOf(safe))];
 }
 
 function pad(text: string, width: number, align: Column['align']): string {
@@ -145,10 +165,24 @@ export function wrap(text: string, width: number): readonly string[] {
       continue;
     }
     if (line !== '') lines.push(line);
-    line = word;
-    for (; lengthOf(line) > width; line = line.slice(width)) lines.push(line.slice(0, width));
+    const pieces = cut(word, width);
+    lines.push(...pieces.slice(0, -1));
+    line = pieces.at(-1) ?? '';
   }
   return [...lines, line];
+}
+
+function cut(word: string, width: number): readonly string[] {
+  const pieces: string[] = [];
+  let piece = '';
+  for (const character of word) {
+    if (piece !== '' && lengthOf(piece + character) > width) {
+      pieces.push(piece);
+      piece = '';
+    }
+    piece += character;
+  }
+  return [...pieces, piece];
 }
 
 /** A line for a person, broken where the terminal ends; what follows is indented as far as `mark` is wide. */
@@ -158,6 +192,9 @@ export function noteLines(mark: string, text: string, fitting: Fitting, colour?:
   return wrap(printable(text), width).map((line, at) => (at === 0 ? painted : ' '.repeat(lengthOf(mark))) + line);
 }
 
+const doubleWidth = /[\u2e80-\ua4cf\uac00-\ud7a3\uff01-\uff60\p{Script=Han}\p{Emoji_Presentation}]/gu;
+
+/** In the columns of a terminal. */
 function lengthOf(text: string): number {
-  return Array.from(text).length;
+  return Array.from(text.replaceAll(/\p{Mn}/gu, '').replaceAll(doubleWidth, '..')).length;
 }

@@ -38,7 +38,9 @@ export function processTerminal(process: NodeJS.Process, stop: AbortSignal): Ter
     outVerbatim: (line) => stdout.write(`${line}\n`),
     // A person may change its size while a command goes on.
     get columns() {
-      return stdout.isTTY ? stdout.columns : null;
+      if (!stdout.isTTY) return null;
+      // A pseudo-terminal that nobody has given a size reports 0.
+      return stdout.columns > 0 ? stdout.columns : 80;
     },
     get rows() {
       return stdout.isTTY ? stdout.rows : null;

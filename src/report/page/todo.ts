@@ -2,7 +2,8 @@ import { inProse } from '../../base/command.ts';
 import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
 import type { Assessment } from '../../cluster/assessment.ts';
-import type { Concern } from '../../cluster/concern.ts';
+import { type Concern, onlyNameOf } from '../../cluster/concern.ts';
+import { folded } from '../../domain/folded.ts';
 import { textOf, type Advice } from '../../domain/hints/hint.ts';
 import { actionOf } from '../../domain/runbook/entry.ts';
 import { entryOf } from '../manual/runbook.ts';
@@ -15,6 +16,8 @@ export interface Task {
   readonly isUrgent: boolean;
   /** The member, slot or other subject that it concerns. */
   readonly subject: string;
+  /** The slot or other object, if the subject can have this task for each. */
+  readonly about?: string | null;
   readonly what: string;
   /** The command that solves it, or an explanation. */
   readonly fix: Advice | null;
@@ -25,8 +28,8 @@ export interface Task {
 /** The concerns of the assessment, the most urgent first. This agent's problems have their full text. */
 export function tasksIn(seen: Seen, { outlook, concerns }: Assessment): readonly Task[] {
   const { self, problems } = seen;
-  const own = problems.map(({ code, severity, what, fix }): Task => {
-    return { isUrgent: severity === 'error', subject: self.name, what, fix, code };
+  const own = problems.map(({ code, subject: about = null, severity, what, fix }): Task => {
+    return { isUrgent: severity === 'error', subject: self.name, about, what, fix, code };
   });
   const ownCodes = new Set(own.map(({ code }) => code));
   const reported = concerns.filter(({ isReported, subject }) => isReported === true && !ownCodes.has(subject));
@@ -37,12 +40,23 @@ export function tasksIn(seen: Seen, { outlook, concerns }: Assessment): readonly
   ];
   // What passes by itself comes last.
   const rank = ({ isUrgent, fix }: Task): number => (isUrgent ? 0 : fix === null ? 2 : 1);
-  return tasks.toSorted((a, b) => rank(a) - rank(b));
+  return foldedTasks(tasks).toSorted((a, b) => rank(a) - rank(b));
 }
 
-function taskOf({ member, state, found, fix, code, isCritical }: Concern): Task {
+function foldedTasks(tasks: readonly Task[]): readonly Task[] {
+  const folds = folded(tasks, ({ isUrgent, subject, about = null, what, fix, code }) => ({
+    about,
+    kind: [subject, code, isUrgent],
+    text: what,
+    fix,
+  }));
+  return folds.map(({ first, note }) => ({ ...first, what: first.what + note }));
+}
+
+function taskOf(concern: Concern): Task {
+  const { member, state, found, fix, code, isCritical } = concern;
   const isUrgent = isCritical === true || state === 'error';
-  return { isUrgent, subject: member ?? 'Cluster', what: found, fix, code: code ?? null };
+  return { isUrgent, subject: member ?? 'Cluster', about: onlyNameOf(concern), what: found, fix, code: code ?? null };
 }
 
 /** Member keys contain only the codes of problems, so the texts come from the runbook. */

@@ -1,12 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { assess } from '../../../src/cluster/assessment.ts';
+import { findingOf } from '../../../src/commands/doctor/checkup.ts';
 import { summarize } from '../../../src/commands/status/cluster-summary.ts';
 import { fixBelow, repeatsLoss, repeatsOutlook } from '../../../src/commands/status/repeats.ts';
 import { checkResult } from '../../../src/commands/status/status-check.ts';
 import { statusLines } from '../../../src/commands/status/status.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';
-import { aKey, aMember, aStatus, because, sessionOf, someKeys } from '../../support/turns.ts';
+import { aKey, aLogicalReport, aMember, aStatus, because, sessionOf, someKeys } from '../../support/turns.ts';
 
 /** `alpha` leads, and `beta` says this of the slot `orders`. */
 function keysWith(verdict: Verdict, over: Partial<ClusterKeys> = {}): ClusterKeys {
@@ -38,6 +39,7 @@ test.for<[string, ClusterKeys, string, string]>([
 });
 
 describe('status', () => {
+  const names = Array.from({ length: 30 }, (_, at) => `t_${at}`);
   const keys = keysWith(notReady);
   const { members } = summarize('demo', keys, []);
   const fix = `slotkeeper edit-config --set 'slots.orders={"type":"logical","database":"shop","plugin":"pgoutput"}'`;
@@ -55,6 +57,35 @@ describe('status', () => {
     expect(lines.slice(3, 6)).toEqual(['  hint: see its log', '! cluster: slot: is not protected', `  hint: ${fix}`]);
     expect(lines.find((line) => line.startsWith('| beta '))).toContain('takes over');
     expect(lines.find((line) => line.startsWith('| orders '))).toMatch(/may miss changes +\| beta: it \| waits/);
+  });
+
+  test('has one entry for a problem of many slots, and another for a different cause', () => {
+    const retains = (about: string, size: string, advice: string) =>
+      findingOf('alpha', {
+        code: 'slot_retains_wal',
+        subject: about,
+        severity: 'warning',
+        what: `the slot ${about} retains ${size} of WAL`,
+        fix: advice,
+      });
+    const many = names.map((name, at) => retains(name, at === 0 ? '2.5 GB' : `${900 - at} MB`, `drop '${name}'`));
+    const other = retains('orders', '3 GB', 'end the transaction');
+    const lines = statusLines({ keys, wrong: [...many, other], members }, { columns: null, colour: false });
+    expect(lines.filter((line) => /^(!| {2}hint:) /.test(line))).toEqual([
+      '! alpha: slot_retains_wal: the slot t_0 retains 2.5 GB of WAL. Likewise t_1, t_2, t_3, t_4, t_5 and 24 more. ' +
+        'The hint is for t_0; `slotkeeper status --json` has one for each.',
+      "  hint: drop 't_0'",
+      '! alpha: slot_retains_wal: the slot orders retains 3 GB of WAL',
+      '  hint: end the transaction',
+    ]);
+  });
+
+  test('has one row for slots that are at risk for the same reason', () => {
+    const positions = new Map(names.map((name) => [name, 0x3000n]));
+    const logical = new Map(names.map((name) => [name, aLogicalReport()]));
+    const many = { ...keys, status: aKey({ ...status, slots: positions, extras: { ...status.extras!, logical } }) };
+    const lines = statusLines({ keys: many, wrong: [], members }, { columns: null, colour: false });
+    expect(lines.filter((line) => line.startsWith('| t_'))).toEqual([expect.stringContaining(' and 27 more ')]);
   });
 
   test('fits into the terminal, but for a command that is to be copied', () => {

@@ -92,6 +92,32 @@ describe('a table', () => {
     expect(rest).toHaveLength(1);
   });
 
+  it('is never wider than the terminal, whatever its title and its number of columns', () => {
+    for (let count = 1; count <= 14; count += 1) {
+      const columns = Array.from({ length: count }, (_, at) => ({ name: `Column ${at}`, align: 'left' as const }));
+      const rows = [columns.map(() => 'some_long_name_of_a_slot'), columns.map(() => '日本語のデータベース')];
+      for (let room = 20; room <= 140; room += 10) {
+        const lines = tableLines({ title: 'a long title '.repeat(8), columns, rows }, { columns: room, colour: false });
+        const widths = lines.map((line) => line.replaceAll(/[^ -~]/g, '..').length);
+        expect(Math.max(...widths), `${count} columns in ${room}`).toBeLessThanOrEqual(room);
+        expect(lines.join('').match(/語/g)).toHaveLength(count);
+      }
+    }
+  });
+
+  it('has a line for each cell where its columns do not fit', () => {
+    const rows = [['a-long-member', '3', '']];
+    expect(tableLines({ ...table, rows }, { columns: 14, colour: false })).toEqual([
+      'Cluster: main',
+      '--------------',
+      'Member:',
+      '  a-long-membe',
+      '  r',
+      'TL: 3',
+      '--------------',
+    ]);
+  });
+
   it('cuts a word that is longer than the column', () => {
     const rows = [['a', '1', 'x'.repeat(50)]];
     const lines = tableLines({ ...table, rows }, { columns: 40, colour: false });

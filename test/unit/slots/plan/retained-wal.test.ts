@@ -42,6 +42,7 @@ describe('a logical slot', () => {
     sentLsn: null,
     replayLsn: null,
     slotName: 'orders',
+    sinceWallMs: null,
   };
   interface Moment {
     /** In MiB, like the others. */
