@@ -216,7 +216,7 @@ export const suites: Readonly<Record<string, Suite>> = {
     about: 'the web page in Chromium',
     folder: 'suites/page',
     ci: allExcept('observed'),
-    ciSeconds: 200,
+    ciSeconds: 260,
     timeoutMinutes: 2,
     needs: ['chromium'],
   },

@@ -1,7 +1,7 @@
 import { inProse } from '../base/command.ts';
 import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
-import { checkStateOf } from '../domain/check.ts';
+import { checkStatusOf, verdictsInWords } from '../domain/check.ts';
 import { type ClusterKeys, type Key, leaderName, type Member } from '../domain/cluster.ts';
 import { type Advice, hint } from '../domain/hints/hint.ts';
 import { anySite } from '../domain/hints/site.ts';
@@ -185,13 +185,12 @@ export function verdictConcerns(
     .filter((found) => found.verdict.kind !== 'ready' && !isExcluded(found))
     .flatMap(({ slot, verdict }) => (verdict.kind === 'ready' ? [] : [{ slot, reason: verdict.reason }]));
   if (unready.length === 0) return [];
-  const { status, output } = checkStateOf(verdicts);
   return [
     {
       member,
       subject: 'slots',
-      state: status === 'critical' ? 'error' : 'warning',
-      found: output.replaceAll('\n', '; '),
+      state: checkStatusOf(verdicts) === 'critical' ? 'error' : 'warning',
+      found: verdictsInWords(verdicts),
       fix: unready.reduce<Advice | null>((fix, found) => fix ?? slotFix({ ...found, on: member }, problems), null),
       names: unready.map(({ slot }) => slot),
     },

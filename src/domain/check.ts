@@ -1,3 +1,5 @@
+import { listed } from '../base/listed.ts';
+import { folded, mostNames } from './folded.ts';
 import { adviceOn, codeOf, commandOf, sentenceOf } from './reason.ts';
 import type { CheckState } from './service.ts';
 import { isExcluded, type SlotVerdict, type Verdict, type VerdictKind } from './slot.ts';
@@ -69,8 +71,28 @@ export function describeVerdict({ slot, verdict }: Pick<SlotVerdict, 'slot' | 'v
  * warning. Each slot that is not ready gets a line with its reason, the worst first. `heading`: lines before that.
  */
 export function checkStateOf(verdicts: readonly SlotVerdict[], heading: readonly string[] = []): CheckState {
-  const status = checkStatusOf(verdicts);
-  if (verdicts.length === 0) return { status, output: outputOf([...heading, 'no slots to keep on this member']) };
+  const lines = verdictLines(verdicts, (named) => named.map(describeVerdict));
+  return { status: checkStatusOf(verdicts), output: outputOf([...heading, ...lines]) };
+}
+
+/** The same text in one line for a person, with each reason once. */
+export function verdictsInWords(verdicts: readonly SlotVerdict[]): string {
+  const describe = (named: readonly SlotVerdict[]): readonly string[] =>
+    folded(named, (found) => ({ about: found.slot, kind: [], text: describeVerdict(found), fix: null })).map(
+      ({ first, names: [, ...others] }) =>
+        others.length === 0
+          ? describeVerdict(first)
+          : `${describeVerdict(first)}, likewise ${listed(others, 'and', mostNames)}`,
+    );
+  return fitted(verdictLines(verdicts, describe), longestOutput).join('; ');
+}
+
+/** The counts, then what `describe` says of the slots that are not ready. */
+function verdictLines(
+  verdicts: readonly SlotVerdict[],
+  describe: (named: readonly SlotVerdict[]) => readonly string[],
+): readonly string[] {
+  if (verdicts.length === 0) return ['no slots to keep on this member'];
   const unready = verdicts.filter(({ verdict }) => verdict.kind !== 'ready');
   const named = (['critical', 'warning', 'passing'] as const).flatMap((severity) =>
     unready.filter((found) => severityOf(found) === severity),
@@ -82,7 +104,7 @@ export function checkStateOf(verdicts: readonly SlotVerdict[], heading: readonly
       return count(verdicts) === 0 ? [] : [`${count(verdicts) - count(unready)} of ${count(verdicts)} ${noun} ready`];
     })
     .join('; ');
-  return { status, output: outputOf([...heading, summary, ...named.map(describeVerdict)]) };
+  return [summary, ...describe(named)];
 }
 
 /** The state alone, without building the text. */

@@ -25,7 +25,7 @@ export interface Fold<Entry> {
 
 /** Two entries are easier to read than one with a note. */
 const leastEntries = 3;
-const mostNames = 5;
+export const mostNames = 5;
 /** An LSN, or a number with its unit. */
 const figure = /\b[\dA-F]+\/[\dA-F]+\b|\b\d+(\.\d+)?( (bytes|[kMGT]B|s|min|h|days)\b)?/g;
 

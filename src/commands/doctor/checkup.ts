@@ -9,7 +9,7 @@ import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { mostInFirstFormat } from '../../cluster/status-format.ts';
 import { stoppedServerHint } from '../../cluster/way-back.ts';
 import type { RestConfig } from '../../config/sections/restapi.ts';
-import { checkStateOf } from '../../domain/check.ts';
+import { verdictsInWords } from '../../domain/check.ts';
 import { type ClusterKeys, leaderName, noKeys } from '../../domain/cluster.ts';
 import { folded } from '../../domain/folded.ts';
 import { type Advice, hint, textOf } from '../../domain/hints/hint.ts';
@@ -338,7 +338,7 @@ export function slotFinding(member: string, verdicts: readonly SlotVerdict[], pr
     member,
     subject: 'slots',
     state: 'ok',
-    found: checkStateOf(verdicts).output.replaceAll('\n', '; '),
+    found: verdictsInWords(verdicts),
     fix: null,
   };
 }

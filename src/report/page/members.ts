@@ -101,7 +101,9 @@ function goneItem({ name, lastSeenWallMs }: Gone): Html {
   return html`<li>
     <article class="member bad" id="${idOf('member', name)}">
       <header><h3>${name}</h3></header>
-      <p class="trouble">missing, last seen ${lastSeenWallMs === null ? 'at an unknown time' : time(lastSeenWallMs)}</p>
+      <p class="trouble">
+        agent missing, last seen ${lastSeenWallMs === null ? 'at an unknown time' : time(lastSeenWallMs)}
+      </p>
     </article>
   </li>`;
 }

@@ -59,9 +59,10 @@ export function sectionsOf(shown: Shown): readonly Section[] {
   const headline = headlineOf(
     health === 'unknown' ? { ...assessment, outlook: { ...outlook, leader: null } } : assessment,
   );
+  const headlines = headline.map((line, at) => (at === 0 ? prose(line) : html` <span>${prose(line)}</span>`));
   return [
     { id: 'top', content: topOf(shown) },
-    { id: 'outlook', content: html`<p class="${look}">${prose(headline.join(' '))}</p>` },
+    { id: 'outlook', content: html`<p class="${look}">${headlines}</p>` },
     { id: 'progress', content: progressSection(seen) },
     ...Object.entries(parts).map(([id, content]) => ({ id, content })),
   ];

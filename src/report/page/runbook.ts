@@ -2,7 +2,7 @@ import { isCommand, piecesOf } from '../../base/advice.ts';
 import { textOf, wordsOf, riskOf, type Advice } from '../../domain/hints/hint.ts';
 import { actionsOf, riskSentenceOf } from '../../domain/runbook/entry.ts';
 import { entryOf } from '../manual/runbook.ts';
-import { html, idOf, prose, type Html } from './html.ts';
+import { html, idOf, prose, type Html, type Part } from './html.ts';
 
 /** A button that shows the runbook's entry of a code; null = there is none. */
 export function codeButton(code: string | null): Html | null {
@@ -54,7 +54,12 @@ export function remedy(fix: Advice | null): Html | null {
   const risk = riskOf(fix);
   const copy = html`<button type="button" class="copy">copy</button>`;
   return html`<p class="remedy">
-      ${piecesOf(risk === null ? textOf(fix) : wordsOf(fix)).map((piece) => (piece.isTyped ? html`<code>${piece.text}</code>${isCommand(piece) ? copy : null}` : piece.text))}
+      ${piecesOf(risk === null ? textOf(fix) : wordsOf(fix)).map((piece) => (piece.isTyped ? html`<code>${piece.text}</code>${isCommand(piece) ? copy : null}` : inLines(piece.text)))}
     </p>
     ${risk === null ? null : html`<p class="remedy"><strong>Risk:</strong> ${risk}</p>`}`;
+}
+
+/** Long advice is a procedure, which is easier to follow with a line for each sentence. */
+function inLines(words: string): readonly Part[] {
+  return words.split(/(?<=\. )(?=[A-Z])/).map((sentence, at) => (at === 0 ? sentence : html`<br />${sentence}`));
 }

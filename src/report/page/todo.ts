@@ -33,9 +33,10 @@ export function tasksIn(seen: Seen, { outlook, concerns }: Assessment): readonly
   });
   const ownCodes = new Set(own.map(({ code }) => code));
   const reported = concerns.filter(({ isReported, subject }) => isReported === true && !ownCodes.has(subject));
+  const isRepeat = (concern: Concern): boolean => repeatsSlots(concern, concerns) || repeatsVacancy(concern, outlook);
   const tasks = [
     ...(outlook.reason?.code === 'consul_silent' ? [consulTask(seen)] : []),
-    ...concerns.filter((concern) => concern.isReported !== true && !repeatsSlots(concern, concerns)).map(taskOf),
+    ...concerns.filter((concern) => concern.isReported !== true && !isRepeat(concern)).map(taskOf),
     ...[...own, ...reportedTasks(reported)].filter(({ code }) => !hasSameCause(code, concerns)),
   ];
   // What passes by itself comes last.
@@ -74,11 +75,17 @@ function reportedTasks(reported: readonly Concern[]): readonly Task[] {
   });
 }
 
-/** Whether the concern is about a member's slots, all of which another task names as at risk. */
+/** Whether the concern is about a member's slots, all of which other tasks name as lost or at risk. */
 function repeatsSlots({ subject, state, names = [] }: Concern, concerns: readonly Concern[]): boolean {
-  if (subject !== 'slots' || state === 'error') return false;
-  const atRisk = new Set(concerns.flatMap((other) => (other.subject === 'slots at risk' ? (other.names ?? []) : [])));
-  return names.every((name) => atRisk.has(name));
+  if (subject !== 'slots') return false;
+  const subjects = state === 'error' ? ['lost slot'] : ['lost slot', 'slots at risk'];
+  const named = new Set(concerns.flatMap((other) => (subjects.includes(other.subject) ? (other.names ?? []) : [])));
+  return names.every((name) => named.has(name));
+}
+
+/** The task about the leader already says that a running primary lacks its agent, and does not offer to forget that member. */
+function repeatsVacancy({ member, subject }: Concern, { vacancy }: Assessment['outlook']): boolean {
+  return subject === 'missing' && vacancy?.answer.kind === 'keep' && vacancy.answer.server.name === member;
 }
 
 /** Whether another task already has this problem's code or its fix. */

@@ -4,6 +4,7 @@ import { eventually } from '../../support/eventually.ts';
 import { isCiSelection } from '../../support/extent.ts';
 import { nowWallMs } from '../../support/turns.ts';
 import { openBrowser, openPage, views, type WatchedPage } from './browser.ts';
+import { layoutFlaws } from './layout.ts';
 import { servePage, type ServedPage } from './serve.ts';
 import { consumerGone, states, type State } from './states.ts';
 
@@ -38,8 +39,7 @@ describe.each(Object.entries(states))('a cluster that is: %s', (name, state) => 
       /If the|failover is unknown|^There is no leader|^node1 and node3 are primaries/,
     );
     await picture(name);
-    const tooWide = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
-    expect(await page.evaluate(tooWide)).toBe(0);
+    expect(await layoutFlaws(page)).toEqual([]);
     const hidden = "document.querySelector('.scroll').scrollWidth - document.querySelector('.scroll').clientWidth";
     if (view === 'phone') expect(await page.evaluate(hidden)).toBe(0);
     expect(troubles).toEqual([]);

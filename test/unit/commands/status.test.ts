@@ -5,6 +5,7 @@ import { summarize } from '../../../src/commands/status/cluster-summary.ts';
 import { fixBelow, repeatsLoss, repeatsOutlook } from '../../../src/commands/status/repeats.ts';
 import { checkResult } from '../../../src/commands/status/status-check.ts';
 import { statusLines } from '../../../src/commands/status/status.ts';
+import { verdictsInWords } from '../../../src/domain/check.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';
 import { aKey, aLogicalReport, aMember, aStatus, because, sessionOf, someKeys } from '../../support/turns.ts';
@@ -78,6 +79,13 @@ describe('status', () => {
       '! alpha: slot_retains_wal: the slot orders retains 3 GB of WAL',
       '  hint: end the transaction',
     ]);
+  });
+
+  test("states a member's reason once for all slots that have it", () => {
+    const verdicts = names.map((slot) => ({ slot, type: 'logical', verdict: notReady, position: null }) as const);
+    expect(verdictsInWords(verdicts)).toBe(
+      '0 of 30 slots ready; t_0: not ready (it | waits), likewise t_1, t_2, t_3, t_4, t_5 and 24 more',
+    );
   });
 
   test('has one row for slots that are at risk for the same reason', () => {

@@ -151,7 +151,7 @@ describe('what to do first', () => {
       withoutTags(sections.find(({ id }) => id === name)?.content.text ?? ''),
     );
     expect(todo).toContain('node4: its agent is not in Consul');
-    expect(members).toContain('node4 missing, last seen 2026-01-02 03:04:05 UTC');
+    expect(members).toContain('node4 agent missing, last seen 2026-01-02 03:04:05 UTC');
   });
 
   test('is two primaries, once, before anything else', () => {
