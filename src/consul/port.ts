@@ -130,6 +130,8 @@ export type CheckSpec =
       readonly tlsSkipVerify: boolean;
       readonly tlsServerName: string | null;
       readonly deregisterAfterSeconds: number | null;
+      /** Until the first request; absent = critical. */
+      readonly initialStatus?: CheckStatus;
     }
   | {
       readonly kind: 'ttl';

@@ -214,6 +214,7 @@ function checkBody(check: CheckSpec): object {
     Method: check.method,
     Interval: `${check.intervalSeconds}s`,
     Timeout: `${check.timeoutSeconds}s`,
+    ...(check.initialStatus === undefined ? {} : { Status: check.initialStatus }),
     TLSSkipVerify: check.tlsSkipVerify,
     ...(check.tlsServerName === null ? {} : { TLSServerName: check.tlsServerName }),
     ...(check.deregisterAfterSeconds === null

@@ -22,7 +22,12 @@ export interface CheckState {
    * to the catalog. Absent where nothing is reported to Consul.
    */
   readonly gist?: string;
+  /** What the check of `<scope>-slots` says instead. Null = leave that check as it is; absent = the same. */
+  readonly alert?: AlertState | null;
 }
+
+/** The state of the check that operators alert on. It omits what has not lasted, and its text changes only for news. */
+export type AlertState = Pick<CheckState, 'status' | 'output'>;
 
 /** Whether commits on the primary wait for a standby, as the tag of its service. */
 export type CommitRole = 'sync' | 'quorum' | 'async';

@@ -19,6 +19,7 @@ import type { ServiceState } from '../domain/service.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import type { SkippedWal } from '../domain/wal-skip.ts';
 import type { Xid } from '../domain/xid.ts';
+import type { Alarm } from './alarm.ts';
 import type { LeadMemory, RequestMemory } from './lead-state.ts';
 
 /** This member, as the agent's configuration file describes it. A reload changes only the tags, the site, `proxyUrl` and `managed`. */
@@ -304,6 +305,8 @@ export interface Memory {
   readonly memberWrittenAtMs: number | null;
   readonly service: { readonly state: ServiceState; readonly atMs: number } | null;
   readonly checkReportedAtMs: number | null;
+  /** Absent in a single turn outside the loop, which has no past. */
+  readonly alarm?: Alarm;
 }
 
 /**

@@ -8,6 +8,7 @@ import { run } from '../sandbox/run.ts';
 import { signalProcess } from '../sandbox/system.ts';
 import { untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
+import { recordChecks } from '../support/check-record.ts';
 import { editFile } from '../support/member-file.ts';
 import { passingInstances, type ServiceCheck, serviceChecks } from '../support/services.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
@@ -20,14 +21,14 @@ const settings = { ttl: 20, loop_wait: 2, retry_timeout: 3 };
 describe("the health of a cluster with ha: observe, in Consul's catalog", () => {
   const cluster = useCluster({ members: twoStandbys, major: 17, verdict: { required: ['reportsAgree'] } });
   const routed = (tag: string) => passingInstances(cluster().consul, 'test', tag).then((ids) => ids.toSorted());
-  const untilChecks = (names: readonly string[], Status: string, text: string | RegExp) =>
+  const untilChecks = (names: readonly string[], Status: string, text: string | RegExp, service = 'test-slots') =>
     expect
-      .poll(() => serviceChecks(cluster().consul, 'test-slots'), waiting)
+      .poll(() => serviceChecks(cluster().consul, service), waiting)
       .toEqual(
         expect.arrayContaining(
           names.map((name): unknown =>
             expect.objectContaining({
-              CheckID: `test-slots/${name}:slots`,
+              CheckID: `${service}/${name}:slots`,
               Status,
               Output: expect.stringMatching(text) as string,
             }),
@@ -35,6 +36,8 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
         ),
       );
   const all = twoStandbys.map(({ name }) => name);
+  // The check of the database's service always passes, and its text does not wait for a state to last.
+  const untilTexts = (text: string | RegExp) => untilChecks(all, 'passing', text, 'test');
 
   test('has a current text while its status stays the same', async () => {
     await editFile(cluster().member('gamma'), ({ consul }) => {
@@ -89,13 +92,23 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     expect(localFindings(turn).find(({ subject }) => subject === 'slots')?.found).toBe('2 of 2 slots ready');
   });
 
-  test('warns of a rejected configuration and of a slot in its grace period, without a change of routing', async () => {
-    await cluster().consul.request('PUT', '/v1/kv/service/test/config', '{"slots": {},}');
-    await untilChecks(all, 'warning', 'config_invalid');
-    await cluster().configure({ ...settings, slots: { orders: slot, audit: slot }, failover_slots: {} });
+  test("raises no alert for a restart of the primary's agent", async () => {
+    const record = await recordChecks(cluster().consul, 'test-slots');
+    await cluster().member('alpha').agent.stop();
+    await untilChecks(['beta', 'gamma'], 'passing', 'Do not promote a standby', 'test');
+    await cluster().startAgents('alpha');
+    await untilTexts('both slots survive');
     await untilChecks(all, 'passing', 'both slots survive');
+    expect(record.alerts()).toEqual([]);
+  });
+
+  test('reports a rejected configuration and a slot in its grace period, without a change of routing', async () => {
+    await cluster().consul.request('PUT', '/v1/kv/service/test/config', '{"slots": {},}');
+    await untilTexts('config_invalid');
+    await cluster().configure({ ...settings, slots: { orders: slot, audit: slot }, failover_slots: {} });
+    await untilTexts('both slots survive');
     await cluster().configure({ ...settings, slots: { orders: slot } });
-    await untilChecks(all, 'warning', /^\w+: slot_retiring.*\nIf the primary/);
+    await untilTexts(/^\w+: slot_retiring.*\nIf the primary/);
     expect([await routed('primary'), await routed('replica')]).toEqual([['test/alpha'], ['test/beta', 'test/gamma']]);
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot } });
     await untilChecks(all, 'passing', 'both slots survive');
@@ -116,7 +129,7 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await untilTags('beta, gamma', { sync: ['test/beta'], async: ['test/gamma'] });
     await untilTags('any 1 (beta, gamma)', { quorum: ['test/beta', 'test/gamma'] });
     await untilTags('nobody', { async: ['test/beta', 'test/gamma'] });
-    await untilChecks(all, 'warning', /alpha: no_synchronous_standby/);
+    await untilTexts(/alpha: no_synchronous_standby/);
     await untilTags('', { async: ['test/beta', 'test/gamma'] });
   });
 
@@ -133,13 +146,13 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await standby.query('select pg_reload_conf()');
     await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta']);
     // The leader's report of a silent standby replaces the first text after some seconds.
-    await untilChecks(all, 'warning', /gamma: it does not stream from alpha|gamma has stopped confirming WAL/);
+    await untilTexts(/gamma: it does not stream from alpha|gamma has stopped confirming WAL/);
     await standby.query('alter system reset primary_slot_name');
     await standby.follow(primary);
     await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta', 'test/gamma']);
   });
 
-  test('warns of a hung standby whose slot and application name are not those of its member', async () => {
+  test('reports a hung standby whose slot and application name are not those of its member', async () => {
     const [primary, standby] = [cluster().member('alpha').server, cluster().member('gamma').server];
     await primary.query(`select pg_create_physical_replication_slot('sb_two', true)`);
     await standby.alterSystem({ primary_conninfo: primary.conninfo('walreceiver'), primary_slot_name: 'sb_two' });
@@ -156,7 +169,7 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     signalProcess(pid, 'SIGSTOP');
     try {
       await primary.query(`select pg_logical_emit_message(true, 'test', 'x')`);
-      await untilChecks(all, 'warning', 'gamma has stopped confirming WAL');
+      await untilTexts('gamma has stopped confirming WAL');
     } finally {
       signalProcess(pid, 'SIGCONT');
     }
@@ -164,9 +177,23 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
   });
 
   test('reports a dead host in the checks of the living members', async () => {
+    // This state lasts while gamma's session expires, so the test need not wait for both in turn.
+    const uncreated = { ...slot, database: 'no_such_database' };
+    await cluster().configure({ ...settings, slots: { orders: slot, audit: slot, uncreated } });
     const { agent, server } = cluster().member('gamma');
     await Promise.all([agent.kill(), server.kill()]);
     await untilChecks(['alpha', 'beta'], 'warning', 'gamma: its agent is not in Consul');
+  });
+
+  test('keeps its alert through a restart of an agent', async () => {
+    const record = await recordChecks(cluster().consul, 'test-slots');
+    await cluster().member('alpha').agent.stop();
+    await untilChecks(['beta'], 'warning', 'Do not promote a standby');
+    await cluster().startAgents('alpha');
+    await untilChecks(['alpha', 'beta'], 'passing', 'slot_database_missing', 'test');
+    await untilChecks(['beta'], 'warning', 'slot_database_missing');
+    const ofLiving = record.states().filter(({ CheckID }) => !CheckID.includes('gamma'));
+    expect(ofLiving.filter(({ Status }) => Status !== 'warning')).toEqual([]);
   });
 
   test('is critical without a primary, which is not listed as a replica', async () => {

@@ -58,6 +58,9 @@ export function serviceReporter(
   const named = ({ id, name, formerName = name }: Named): Named => ({ id, name: hasFormerNames ? formerName : name });
   const monitored = (check: CheckState): CheckState =>
     service.checksOwnSlots === true ? { ...check, status: check.slotsStatus ?? check.status } : check;
+  /** The state for the check of `<scope>-slots`; null = leave it as it is. */
+  const alertIn = (check: CheckState): CheckState | null =>
+    service.checksOwnSlots === true || check.alert === undefined ? check : check.alert;
   const ownCheck = (check: CheckState): CheckState => {
     if (monitoring === null) return check;
     const advice = `Alert on the service ${named(monitoring).name}.`;
@@ -116,20 +119,28 @@ export function serviceReporter(
   return {
     async register(given, signal) {
       const state = { ...given, slots: monitored(given.slots) };
+      const alert = alertIn(state.slots);
+      if (monitoring === null) {
+        registered = null;
+        if (alert !== null) await registerOwn({ ...state, slots: alert }, signal);
+        return;
+      }
       await registerOwn(state, signal);
       // Failing here would delay the next change of role by the back-off. `report` retries, and reports the error.
-      if (monitoring !== null)
-        await registerWith(monitoringSpec(monitoring, state.slots), state.slots, signal).catch(() => undefined);
+      if (alert !== null) await registerWith(monitoringSpec(monitoring, alert), alert, signal).catch(() => undefined);
     },
     async report(given, signal) {
       const check = monitored(given);
+      const alert = alertIn(check);
+      const own = monitoring === null ? alert : check;
+      if (own === null) return 'updated';
       if (registered === null) return 'unknown';
-      if ((await reportTo(ownSpec({ ...registered, slots: check }), ownCheck(check), signal)) === 'unknown')
+      if ((await reportTo(ownSpec({ ...registered, slots: own }), ownCheck(own), signal)) === 'unknown')
         return 'unknown';
-      if (monitoring === null) return 'updated';
+      if (monitoring === null || alert === null) return 'updated';
       try {
-        const spec = monitoringSpec(monitoring, check);
-        if ((await reportTo(spec, check, signal)) === 'unknown') await registerWith(spec, check, signal);
+        const spec = monitoringSpec(monitoring, alert);
+        if ((await reportTo(spec, alert, signal)) === 'unknown') await registerWith(spec, alert, signal);
       } catch (error) {
         // A token that may only write the service `<scope>` is sufficient; `doctor` reports the missing service.
         if (!(error instanceof ConsulError && error.statusCode === 403)) throw error;
@@ -199,6 +210,8 @@ function serviceSpec(service: ServiceConfig, state: ServiceState): ServiceSpec {
     tlsSkipVerify: service.tlsSkipVerify,
     tlsServerName: service.tlsServerName,
     deregisterAfterSeconds: null,
+    // A new check is critical until its first request. On `<scope>-slots` that would be an alert at each start of the agent.
+    ...(service.monitoring === null && service.checksOwnSlots !== true ? { initialStatus: 'passing' } : {}),
   };
   const expires = service.monitoring === null || service.hasSlotsStatus === true;
   const slots = slotsCheck(service, expires ? monitoringTtlSeconds : tenYearsSeconds, ownStatus(service, state.slots));

@@ -3,6 +3,7 @@
 import { equal } from '../../base/equal.ts';
 import type { ConfigDecoder } from '../../domain/config.ts';
 import type { VerdictKind } from '../../domain/slot.ts';
+import { type Alarm, noAlarm } from '../../turn/alarm.ts';
 import type { Observation } from '../../turn/observation.ts';
 import type { View } from '../../turn/view.ts';
 import { confirmed } from '../view/confirmed.ts';
@@ -17,7 +18,7 @@ export interface TimedTurn extends Turn {
 }
 
 export function firstTurn(view: View): TimedTurn {
-  return { view, plan: plan(view), plannedAtMs: -Infinity };
+  return { view: withAlarm(view, noAlarm), plan: plan(view), plannedAtMs: -Infinity };
 }
 
 /** Most observations change nothing: then the plan stays, and only the times are updated. */
@@ -26,7 +27,13 @@ export function nextTurn(last: TimedTurn, learnt: Observation, decodeConfig: Con
   const view = isStanding ? confirmed(last.view, learnt) : null;
   if (view !== null) return { ...last, view };
   const folded = fold(last.view, learnt, decodeConfig);
-  return { view: folded, plan: planAfter(last, folded, learnt), plannedAtMs: learnt.atMs };
+  const planned = planAfter(last, folded, learnt);
+  return { view: withAlarm(folded, planned.alarm), plan: planned, plannedAtMs: learnt.atMs };
+}
+
+/** The alarm follows from the problems, which only the plan has. So `fold` cannot keep this part of the memory. */
+function withAlarm(view: View, alarm: Alarm | undefined): View {
+  return alarm === undefined || alarm === view.memory.alarm ? view : { ...view, memory: { ...view.memory, alarm } };
 }
 
 /**

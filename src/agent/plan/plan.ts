@@ -28,9 +28,11 @@ import { planStandbySlots } from '../../slots/plan/standby-slots.ts';
 import { planTableSyncs } from '../../slots/plan/table-syncs.ts';
 import { planWalReserve } from '../../slots/plan/wal-reserve.ts';
 import { isSlotMove } from '../../slots/view/advances.ts';
+import type { Alarm } from '../../turn/alarm.ts';
 import { act, type Hold, hold, type Intent } from '../../turn/intent.ts';
 import { refusalOf, untouchableBecause } from '../../turn/refusal.ts';
 import type { View } from '../../turn/view.ts';
+import { nextAlarm } from './alarm.ts';
 import { withJointWrite } from './joint-write.ts';
 import { type LookAgain, lookAgain } from './pace.ts';
 import { problemsOf } from './problems.ts';
@@ -45,6 +47,8 @@ export interface Plan {
   readonly problems: readonly Problem[];
   /** What this member's key should say. */
   readonly member: Member;
+  /** What the next View remembers as `alarm`. */
+  readonly alarm?: Alarm;
   /** Whether every wanted action has begun or has a hold that explains the delay; false = one waits for another to end. */
   readonly isComplete: boolean;
   readonly lookAgain: LookAgain;
@@ -65,12 +69,13 @@ export interface Turn {
 export function plan(view: View): Plan {
   const problems = problemsOf(view);
   const member = wantedMember(view, [...new Set(problems.map((problem) => problem.code))].sort());
+  const alarm = nextAlarm(view, problems);
   const local = planLocal(view);
   const intents: readonly Intent[] = [
     ...planRole(view),
     ...planMember(view, member),
     ...planPublications(view),
-    ...planService(view, problems),
+    ...planService(view, problems, alarm),
     ...planInterruptedCopy(view),
     ...local,
     ...planTurn(view, local),
@@ -79,7 +84,8 @@ export function plan(view: View): Plan {
   ];
   const begun = passed(view, intents);
   const stands = standsDespiteAdvances(view, begun.actions, begun.holds);
-  return { ...begun, problems, member, lookAgain: lookAgain(view, stands), standsForMs: stands };
+  const planned = { ...begun, problems, member, lookAgain: lookAgain(view, stands), standsForMs: stands };
+  return alarm === undefined ? planned : { ...planned, alarm };
 }
 
 /** Plans who leads, and what the server must do for it. */

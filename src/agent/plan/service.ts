@@ -2,14 +2,16 @@ import { equal } from '../../base/equal.ts';
 import { hasFormerServices } from '../../cluster/names.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { Problem } from '../../domain/problem.ts';
-import type { ServiceState } from '../../domain/service.ts';
+import type { CheckState, ServiceState } from '../../domain/service.ts';
 import { ownRole } from '../../manage/view/role.ts';
+import type { Alarm } from '../../turn/alarm.ts';
 import { answeringServer } from '../../turn/health.ts';
 import { act, type Intent } from '../../turn/intent.ts';
 import { holdsLeader } from '../../turn/select.ts';
 import { leadingTerm } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
 import { ownCommitRole } from '../view/commit-role.ts';
+import { alertOf, isOutdated } from './alert-check.ts';
 import { checkGist, checkStatus, wantedCheck } from './service-check.ts';
 
 /** The TTL check `slots` is reported at least this often. Consul marks it critical after three times as long. */
@@ -18,23 +20,28 @@ export const checkEveryMs = 20_000;
 const rewordEveryMs = 3_000;
 
 /** The Consul services of this member: the tags of `<scope>` give its role, and the check `slots` the health of the cluster. */
-export function planService(view: View, problems: readonly Problem[]): readonly Intent[] {
+export function planService(view: View, problems: readonly Problem[], alarm?: Alarm): readonly Intent[] {
   const { keys } = view.consul;
   // Until the role is known, the registration of an earlier run stays as it is.
   if (!view.self.registerService || view.local.contact.kind === 'never' || keys === null) return [];
   const { service, checkReportedAtMs } = view.memory;
   const wanted = wantedService(view, keys);
+  const check = (): CheckState => {
+    const present = wantedCheck(view, problems);
+    return alarm === undefined ? present : { ...present, alert: alertOf(alarm, present, service?.state.slots) };
+  };
   if (service === null || !equal({ ...service.state, slots: null }, { ...wanted, slots: null }))
-    return [act({ kind: 'register_service', service: { ...wanted, slots: wantedCheck(view, problems) } })];
+    return [act({ kind: 'register_service', service: { ...wanted, slots: check() } })];
   const sinceMs = view.nowMs - (checkReportedAtMs ?? -Infinity);
-  const { status, gist } = service.state.slots;
+  const { status, gist, alert } = service.state.slots;
   // An operator chooses the standby to promote by this text, and the standbys publish their last verdicts a moment after the loss.
   const pauseMs = view.self.ha === 'observe' && leaderName(keys) === null ? 0 : rewordEveryMs;
   const isDue =
     sinceMs >= checkEveryMs ||
     status !== checkStatus(view, problems) ||
+    (alarm !== undefined && isOutdated(alert ?? null, alarm)) ||
     (sinceMs >= pauseMs && gist !== checkGist(view, problems));
-  return isDue ? [act({ kind: 'report_check', check: wantedCheck(view, problems) })] : [];
+  return isDue ? [act({ kind: 'report_check', check: check() })] : [];
 }
 
 function wantedService(view: View, keys: ClusterKeys): Omit<ServiceState, 'slots'> {

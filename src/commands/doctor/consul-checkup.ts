@@ -82,7 +82,7 @@ async function serviceFindings(
     skip({ subject, why, fix: 'run `slotkeeper doctor` again while the agent is running' });
     return [];
   }
-  const missing = `the service ${serviceName(monitoring)} is not registered, so no Consul check changes status when a slot is lost`;
+  const missing = `the service ${serviceName(monitoring)} is not registered, so no Consul check changes status when a slot is lost; after a restart, the agent can take 30 s to register it`;
   const misnamed = [scope, monitoring]
     .filter((service) => nameOf(service) === service && service !== serviceName(service))
     .map((service) => `the token may not write the service ${serviceName(service)}, so it is registered as ${service}`);

@@ -182,6 +182,21 @@ test('beside Patroni only <scope>-slots is touched', async () => {
   await untilRouted();
 });
 
+test.each([
+  ['the alert', {}, 'warning'],
+  ['the alert beside Patroni', { ...monitoring, monitoring: null }, 'warning'],
+  ['its own slots at once with monitoring_check: slots', { checksOwnSlots: true }, 'critical'],
+] as const)('<scope>-slots has %s', async (_, settings, status) => {
+  const services = serviceReporter(consul, { ...service, ...settings });
+  await services.register({ ...primary, slots: { ...lost, alert: { status: 'warning', output: '' } } }, never);
+  await untilCheckIs('demo-slots', status);
+  const restarted = serviceReporter(consul, { ...service, ...settings });
+  await restarted.register({ ...primary, slots: { ...lost, alert: null } }, never);
+  expect(await restarted.report({ ...lost, alert: null }, never)).toBe('updated');
+  const checks = JSON.parse(await server.request('GET', '/v1/agent/checks')) as unknown;
+  expect(checks).toMatchObject({ 'demo-slots/a:slots': { Status: status } });
+});
+
 test('an agent that stops leaves the service to a Patroni that has registered it meanwhile', async () => {
   await serviceReporter(consul, service).register(primary, never);
   await registerAsPatroni();

@@ -10,6 +10,7 @@ import { oneInCi } from '../../support/extent.ts';
 import { commandsOfPage, Operator, type Tokens } from '../../support/firstday/operator.ts';
 import { startTraffic, type Traffic } from '../../support/firstday/traffic.ts';
 import { editFile } from '../../support/member-file.ts';
+import { serviceChecks } from '../../support/services.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
 
 const waiting = { timeout: 120_000, interval: 1_000 };
@@ -83,7 +84,9 @@ describe.each(oneInCi('last', [15, 18]))('the first day with ha: observe on Post
       expect.poll(answer, waiting).toMatchObject({ keys: { 'config/slots/orders': { state } } });
     await operator.type(alpha, put.replace('"plugin"', '"plugin'), tokens.agent);
     await untilJudged('rejected');
-    await untilChecks('warning', /config\/slots\/orders/);
+    // The checks of shop-slots would wait 30 s for a correction.
+    const texts = async () => (await serviceChecks(cluster().consul, 'shop')).map(({ Output }) => Output).join();
+    await expect.poll(texts, waiting).toContain('config/slots/orders');
 
     await alpha.server.query('create database shop');
     await alpha.server.withClient((client) => client.query('create publication orders'), 'shop');

@@ -87,7 +87,13 @@ export interface Reports {
   readonly page: { readonly health: string; readonly hasTasks: boolean };
   readonly metric: string;
   /** Absent = the member registers no service. */
-  readonly check?: { readonly status: string; readonly output: string; readonly hasLostCopy: boolean };
+  readonly check?: {
+    readonly status: string;
+    readonly output: string;
+    readonly hasLostCopy: boolean;
+    /** The statuses below the health that it may have, because a passing state must last first. */
+    readonly untilLasting?: readonly string[];
+  };
 }
 
 export interface Evidence {

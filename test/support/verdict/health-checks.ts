@@ -45,11 +45,12 @@ function differencesIn(reports: Reports): readonly string[] {
   const isWrong = health !== 'ok';
   // The check is also critical for a lost copy on its own member.
   const wanted = check?.hasLostCopy === true ? 'critical' : health === 'ok' ? 'passing' : health;
+  const isRight = check === undefined || [wanted, ...(check.untilLasting ?? [])].includes(check.status);
   return [
     ...commandDifferences(reports),
     ...(page.health === health ? [] : [`the page ${page.health}`]),
     ...(page.hasTasks === isWrong ? [] : [`the page has ${page.hasTasks ? '' : 'no '}tasks`]),
     ...(metric === health ? [] : [`the metric ${metric}`]),
-    ...(check === undefined || check.status === wanted ? [] : [`the Consul check is ${check.status}: ${check.output}`]),
+    ...(isRight ? [] : [`the Consul check is ${check.status}: ${check.output}`]),
   ];
 }

@@ -50,8 +50,8 @@ const defaults = { withoutWritesMs: 90_000, takeoverSlackMs: 15_000, catchUpMs: 
 /** Later evidence cannot make these pass. */
 const finalChecks: readonly Check[] = ['oneWritable', 'rowsKept', 'writeBudget', 'slotsSurvive', 'reportsAgree'];
 
-/** The reports are read one after the other, so they may differ while the cluster changes. */
-const reportsSettleMs = 30_000;
+/** The reports are read one after the other, so they may differ while the cluster changes. A restarted agent can leave its check as it is for 30 s. */
+const reportsSettleMs = 45_000;
 
 /** The rows whose loss an earlier verdict has covered, perhaps that of another site. */
 const coveredLosses = new WeakSet<LoggedRow>();

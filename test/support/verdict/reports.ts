@@ -3,9 +3,12 @@
 import { spawn } from 'node:child_process';
 import process from 'node:process';
 import { text } from 'node:stream/consumers';
+import { assess } from '../../../src/cluster/assessment.ts';
+import { kindOfConcern } from '../../../src/cluster/concern-kinds.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { decodeKeys } from '../../../src/consul/codec.ts';
 import { scopeKeys } from '../../../src/consul/keys.ts';
+import { isUrgent } from '../../../src/domain/alert-kind.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { slotkeeperScript, type SandboxCluster, type SandboxMember } from '../../sandbox/cluster.ts';
 import type { Reports } from './evidence.ts';
@@ -42,7 +45,7 @@ export async function reportsOf(cluster: SandboxCluster, known: Printed): Promis
   for (const member of members) {
     const key = keys.members.get(member.name);
     if (key?.session == null || key.value?.extras == null) continue;
-    const reports = await reportsOn(member, key.value, known).catch(() => undefined);
+    const reports = await reportsOn(member, key.value, keys, known).catch(() => undefined);
     if (reports !== undefined) return reports;
   }
   return undefined;
@@ -53,7 +56,12 @@ interface Listed {
   readonly state: string;
 }
 
-async function reportsOn(member: SandboxMember, published: Member, known: Printed): Promise<Reports | undefined> {
+async function reportsOn(
+  member: SandboxMember,
+  published: Member,
+  keys: ClusterKeys,
+  known: Printed,
+): Promise<Reports | undefined> {
   const get = async (path: string): Promise<string> => {
     const options = { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(answerWithinMs) };
     return (await fetch(new URL(path, published.apiUrl ?? ''), options)).text();
@@ -66,13 +74,23 @@ async function reportsOn(member: SandboxMember, published: Member, known: Printe
   const look = /<div id="outlook"[^>]*>\s*<p class="(\w+)"/.exec(page)?.[1] ?? '';
   const check = await checkOf(member);
   const hasLostCopy = [...published.slots.values()].some(({ verdict }) => verdict.kind === 'lost');
+  const untilLasting = hasLostCopy ? [] : statusesUntilLasting(keys);
   return {
     status,
     doctor,
     page: { health: looks[look] ?? 'unreadable', hasTasks: page.includes('<ol class="tasks">') },
     metric,
-    ...(check === undefined ? {} : { check: { status: check.Status, output: check.Output, hasLostCopy } }),
+    ...(check === undefined
+      ? {}
+      : { check: { status: check.Status, output: check.Output, hasLostCopy, untilLasting } }),
   };
+}
+
+function statusesUntilLasting(keys: ClusterKeys): readonly string[] {
+  const { health, concerns } = assess(keys);
+  const urgent = concerns.filter((concern) => isUrgent(kindOfConcern(concern, keys)));
+  if (urgent.some(({ isCritical }) => isCritical === true)) return [];
+  return [...(urgent.length === 0 ? ['passing'] : []), ...(health === 'critical' ? ['warning'] : [])];
 }
 
 async function printedOn(member: SandboxMember, published: Member): Promise<Pick<Reports, 'status' | 'doctor'>> {

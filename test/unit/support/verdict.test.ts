@@ -63,6 +63,11 @@ const cases: Record<Check, readonly (readonly [Finding['result'], string, Eviden
   reportsAgree: [
     ['passed', 'the same health', reported({})],
     ['failed', 'a passing check', reported({ check: { status: 'passing', output: '', hasLostCopy: false } })],
+    [
+      'passed',
+      'a check that waits for a state to last',
+      reported({ check: { status: 'passing', output: '', hasLostCopy: false, untilLasting: ['passing'] } }),
+    ],
     ['failed', 'a concern that doctor omits', reported({ doctor: { health: 'warning', subjects: ['restapi'] } })],
     ['failed', 'a page without tasks', reported({ page: { health: 'warning', hasTasks: false } })],
     ['failed', 'another metric', reported({ metric: 'ok' })],

@@ -1,0 +1,66 @@
+import { type AlertKind, kindOfProblem } from '../domain/alert-kind.ts';
+import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
+import type { Concern, Subject } from './concern.ts';
+import { promotesItself } from './members.ts';
+import { outlookOf } from './outlook.ts';
+
+type KindOf = (concern: Concern, keys: ClusterKeys) => AlertKind;
+
+/** A new subject does not compile without a row here. */
+const subjectKinds: Readonly<Record<Subject, AlertKind | KindOf>> = {
+  agent: 'transient',
+  consumer: 'transient',
+  'declared slot': 'transient',
+  // A cluster that has never had a standby is not waiting for one to return.
+  failover: ({ state }) => (state === 'warning' ? 'harm' : 'transient'),
+  gate: 'transient',
+  key: 'unchecked',
+  keys: 'unchecked',
+  lag: 'transient',
+  // It is not critical while only the primary's agent is missing.
+  leader: ({ isCritical }, keys) => (isCritical === true && !awaitsOnlyAgent(keys) ? 'harm' : 'transient'),
+  loss: 'loss',
+  // An interrupted table synchronization usually starts again by itself.
+  'lost slot': ({ isCritical }) => (isCritical === true ? 'loss' : 'transient'),
+  'member names': 'transient',
+  missing: 'transient',
+  name: 'transient',
+  pause: 'transient',
+  primaries: 'harm',
+  release: 'transient',
+  server: ({ member }, keys) =>
+    member === leaderName(keys) && !isUnpolledPrimary(keys, member) ? 'harm' : 'transient',
+  slots: ({ state }) => (state === 'error' ? 'harm' : 'transient'),
+  'slots at risk': 'transient',
+  status: 'transient',
+  stream: 'transient',
+  // The first sign of a dead primary.
+  streams: 'harm',
+};
+
+export function kindOfConcern(concern: Concern, keys: ClusterKeys): AlertKind {
+  if (concern.isReported === true) return kindOfProblem(concern.subject);
+  const kind = subjectKinds[concern.subject as Subject];
+  return typeof kind === 'function' ? kind(concern, keys) : kind;
+}
+
+/** Whether the primary runs, and its agent is back but has not taken the leader key yet. */
+function awaitsOnlyAgent(keys: ClusterKeys): boolean {
+  const answer = outlookOf(keys).vacancy?.answer;
+  if (answer?.kind !== 'keep' || promotesItself(keys)) return false;
+  const { name } = answer.server;
+  const isRunning = keys.members.get(name)?.value?.state === 'running';
+  return isUnpolledPrimary(keys, name) || (isRunning && isAnyStreaming(keys));
+}
+
+/** A new agent reports its server as starting until its first poll. The standbys' streams show that it runs. */
+function isUnpolledPrimary(keys: ClusterKeys, name: string | null): boolean {
+  const member = keys.members.get(name ?? '')?.value;
+  return member?.role === 'uninitialized' && member.state === 'starting' && isAnyStreaming(keys);
+}
+
+function isAnyStreaming({ members }: ClusterKeys): boolean {
+  return [...members.values()].some(
+    ({ session, value }) => session !== null && value?.replicationState === 'streaming',
+  );
+}
