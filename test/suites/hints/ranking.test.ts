@@ -22,7 +22,10 @@ describe('the advice of the ranking, with ha: observe', () => {
       steps: ['startAgent'],
       at: 'beta',
       subject: 'leader',
-      first: (advice) => Promise.resolve(expect(advice).not.toContain('slotkeeper promote')),
+      first: (advice) => {
+        expect(advice).not.toContain('slotkeeper promote');
+        return Promise.resolve();
+      },
       take: { startAgent: () => member('alpha').agent.start() },
     });
     await untilReady(cluster(), ['orders'], standbys, 'alpha');
@@ -42,7 +45,10 @@ describe('the advice of the ranking, with ha: observe', () => {
       steps: ['startPrimary'],
       at: 'beta',
       subject: 'leader',
-      first: (advice) => Promise.resolve(expect(advice).toMatch(/^start PostgreSQL on alpha.*lacks at least/)),
+      first: (advice) => {
+        expect(advice).toMatch(/^start PostgreSQL on alpha.*lacks at least/);
+        return Promise.resolve();
+      },
       afterwards: async () => {
         for (const { server } of standbys.map(member)) await server.follow(alpha.server);
       },
