@@ -7,6 +7,19 @@ import type { VirtualTime } from './virtual-time.ts';
 
 const lookAfterMs = 1_500;
 
+/** Lets `server` stream from `upstream` through the physical slot of its name. `database`: `dbname` in `primary_conninfo`. */
+export function streamFrom(server: PgServer, upstream: PgServer, reservesWal: boolean, database: string | null): void {
+  const slot = slotNameFromMemberName(server.name);
+  if (upstream.slots.get(slot)?.invalidation != null) upstream.slots.delete(slot);
+  if (!upstream.slots.has(slot) && upstream.state === 'up' && upstream.slots.size < upstream.setup.maxSlots) {
+    upstream.addPhysicalSlot(slot, 'operator', reservesWal);
+  }
+  server.role = 'standby';
+  server.upstream = upstream;
+  server.primarySlotName = slot;
+  server.upstreamDatabase = database;
+}
+
 /**
  * Whatever promotes and rebuilds servers in this cluster: not slotkeeper (`ha: observe`). It makes the physical slots
  * through which members stream, and knows nothing of logical slots.
@@ -48,17 +61,8 @@ export class HaManager {
     return this.#busy;
   }
 
-  /** Lets `server` stream from `upstream` through the physical slot of its name. */
   attach(server: PgServer, upstream: PgServer): void {
-    const slot = slotNameFromMemberName(server.name);
-    if (upstream.slots.get(slot)?.invalidation != null) upstream.slots.delete(slot);
-    if (!upstream.slots.has(slot) && upstream.state === 'up' && upstream.slots.size < upstream.setup.maxSlots) {
-      upstream.addPhysicalSlot(slot, 'operator', this.#reservesWal);
-    }
-    server.role = 'standby';
-    server.upstream = upstream;
-    server.primarySlotName = slot;
-    server.upstreamDatabase = this.#upstreamDatabase;
+    streamFrom(server, upstream, this.#reservesWal, this.#upstreamDatabase);
     this.#touch(server);
     this.#trace.add('ha', `${server.name} follows ${upstream.name}`);
   }

@@ -2,12 +2,18 @@ import { Subject, type Subscription } from 'rxjs';
 import type { AgentPorts, AgentSettings } from '../../src/agent/agent-ports.ts';
 import { agent, type LearntTurn } from '../../src/agent/agent.ts';
 import { decodeDynamicConfig } from '../../src/config/dynamic.ts';
-import { scopeKeys } from '../../src/consul/keys.ts';
+import { type ScopeKeys, scopeKeys } from '../../src/consul/keys.ts';
 import type { Tags } from '../../src/domain/config.ts';
+import type { Ha } from '../../src/domain/ha.ts';
 import type { Leaving } from '../../src/domain/lead.ts';
 import { tagsFrom } from '../../src/domain/tags.ts';
 
 export const simKeys = scopeKeys('service', 'sim');
+const keysBesidePatroni = scopeKeys('service', 'sim', 'beside_patroni');
+
+export function keysFor(ha: Ha): ScopeKeys {
+  return ha === 'beside' ? keysBesidePatroni : simKeys;
+}
 
 /** One run of an agent's process. */
 export interface AgentRun {

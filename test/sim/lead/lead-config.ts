@@ -1,3 +1,4 @@
+import type { Ha } from '../../../src/domain/ha.ts';
 import type { Random } from '../random.ts';
 
 /** The cluster configuration as far as leadership depends on it. */
@@ -15,6 +16,8 @@ export interface LeadScopeConfig {
   /** PostgreSQL 17 and later: the slot is one that PostgreSQL synchronises itself. */
   readonly failoverMark: boolean;
   readonly recreateLost: boolean;
+  /** Whether an observing agent may restart a standby for a file copy; absent = the default. */
+  readonly allowsRestart?: true;
   readonly failsafeMode: boolean;
   readonly failoverTimeout: number | null;
   /** The primary of another site, which this cluster follows with its slots; null = it has one of its own. */
@@ -44,8 +47,9 @@ export function someConfig(random: Random): LeadScopeConfig {
 }
 
 /** The value of the key `config`. */
-export function configJson(config: LeadScopeConfig): string {
+export function configJson(config: LeadScopeConfig, ha: Ha = 'manage'): string {
   const marked = config.failoverMark ? { failover: true } : {};
+  const slots = config.withSlots ? { orders: { type: 'logical', database: 'app', plugin: 'pgoutput', ...marked } } : {};
   const remote = { host: config.otherSite, port: 5432, primary_slot_name: otherSiteSlot, follow_slots: true };
   return JSON.stringify({
     ttl: config.ttl,
@@ -61,9 +65,14 @@ export function configJson(config: LeadScopeConfig): string {
     promotion_guard: config.promotionGuard,
     ...(config.failoverTimeout === null ? {} : { failover_timeout: config.failoverTimeout }),
     failsafe_mode: config.failsafeMode,
-    slots: config.withSlots ? { orders: { type: 'logical', database: 'app', plugin: 'pgoutput', ...marked } } : {},
+    slots: ha === 'beside' ? {} : slots,
     ...(config.otherSite === null ? {} : { standby_cluster: remote }),
-    failover_slots: { recreate_lost: config.recreateLost },
+    ...(ha === 'beside' ? { ignore_slots: [{ type: 'logical' }] } : {}),
+    failover_slots: {
+      recreate_lost: config.recreateLost,
+      ...(config.allowsRestart ? { restart: 'allow' } : {}),
+      ...(ha === 'beside' ? { slots } : {}),
+    },
     postgresql: {
       use_pg_rewind: true,
       remove_data_directory_on_rewind_failure: true,

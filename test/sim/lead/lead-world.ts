@@ -2,6 +2,7 @@ import { NEVER, Subject } from 'rxjs';
 import type { AgentPorts } from '../../../src/agent/agent-ports.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { noTags, type Tags } from '../../../src/domain/config.ts';
+import type { Ha } from '../../../src/domain/ha.ts';
 import type { Ledger } from '../../../src/domain/local.ts';
 import type { Lsn } from '../../../src/domain/lsn.ts';
 import type { ManagedSelf } from '../../../src/domain/managed.ts';
@@ -13,7 +14,7 @@ import { healthyLink, type LinkContext, type LinkFaults } from '../link.ts';
 import type { PgServer } from '../pg-server.ts';
 import { Random } from '../random.ts';
 import type { ServerChanges } from '../server-changes.ts';
-import { type AgentRun, agentSettings, runAgent, simKeys } from '../sim-agent.ts';
+import { type AgentRun, agentSettings, keysFor, runAgent, simKeys } from '../sim-agent.ts';
 import { movablePort, type SimConsul } from '../sim-consul.ts';
 import { simServer } from '../sim-server.ts';
 import { Tally } from '../tally.ts';
@@ -104,9 +105,13 @@ function ledgerOf({ name, systemIdentifier, server }: Host): Ledger {
     : { member: name, systemIdentifier, slots: new Map(), feedbackSet: false, settingsSet: [] };
 }
 
-/** A cluster that slotkeeper leads: everything outside the agents, and the agents themselves, from one seed. */
+/**
+ * A cluster that slotkeeper leads: everything outside the agents, and the agents themselves, from one seed. With another `ha`, the
+ * agents only observe, and the caller starts and promotes the servers.
+ */
 export class LeadWorld {
   readonly time = new VirtualTime();
+  readonly ha: Ha;
   readonly trace: Trace;
   readonly tally = new Tally();
   readonly random: Random;
@@ -139,7 +144,9 @@ export class LeadWorld {
     keepLines: number,
     hasSlots: boolean | null = null,
     memberCount = 3,
+    ha: Ha = 'manage',
   ) {
+    this.ha = ha;
     this.random = new Random(seed);
     const { time, random } = this;
     this.trace = new Trace(() => time.nowMs(), keepLines);
@@ -165,7 +172,7 @@ export class LeadWorld {
     this.#serverTripMs = random.pick([3, 20, 60]);
     this.#lifelineMode = random.pick(['on', 'fast']);
     const versionNum = random.pick(versions);
-    const isMade = random.chance(0.7);
+    const isMade = random.chance(0.7) || ha !== 'manage';
     // Not where it might be the one that makes the cluster: nobody else would have its data then.
     const lastTags = isMade && random.chance(0.15) ? { nofailover: true } : {};
     this.members = ['node-a', 'node-b', 'node-c', 'node-d', 'node-e']
@@ -197,7 +204,7 @@ export class LeadWorld {
   writeConfig(config: LeadScopeConfig): void {
     this.config = config;
     this.slots.configured(config);
-    this.putByHand(simKeys.config, configJson(config));
+    this.putByHand(simKeys.config, configJson(config, this.ha));
   }
 
   /** `consul kv put` by a person. */
@@ -222,6 +229,7 @@ export class LeadWorld {
     });
     const chance = random.fork();
     member.requests$ = new Subject();
+    const isManaged = this.ha === 'manage';
     const ports: AgentPorts = {
       consul: movablePort(
         this.consul.connect(member.name, process, member.consulLink, (trouble) => {
@@ -230,9 +238,9 @@ export class LeadWorld {
         () => member.otherConsul?.connect(member.name, process, member.consulLink),
       ),
       server: this.#localServer(member, process),
-      managed: withDefects(managed, member.host),
-      lifeline: member.lifeline.connect(process),
-      peers: simPeers(this, member, process, random.fork()),
+      managed: isManaged ? withDefects(managed, member.host) : null,
+      lifeline: isManaged ? member.lifeline.connect(process) : null,
+      peers: isManaged ? simPeers(this, member, process, random.fork()) : null,
       clock: process.clock(() => member.wallJumpMs),
       random: chance.next,
       requests$: member.requests$,
@@ -246,8 +254,11 @@ export class LeadWorld {
     member.agent = runAgent(
       {
         ...settings,
-        decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, 'manage', lastGood),
-        self: { ...settings.self, name: alias ?? member.name, ha: 'manage', managed: managedSelf },
+        keys: keysFor(this.ha),
+        decodeConfig: (raw, lastGood) => decodeDynamicConfig(raw, this.ha, lastGood),
+        self: isManaged
+          ? { ...settings.self, name: alias ?? member.name, ha: 'manage', managed: managedSelf }
+          : settings.self,
       },
       process,
       this.#sabotage.ports?.(ports, member, this) ?? ports,

@@ -9,6 +9,7 @@ import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { decodeKeys } from '../../../src/consul/codec.ts';
 import { encodeFailover } from '../../../src/consul/codec/lead.ts';
 import type { ClusterKeys } from '../../../src/domain/cluster.ts';
+import type { FailoverRequest } from '../../../src/domain/lead.ts';
 import { simKeys } from '../sim-agent.ts';
 import type { LeadWorld } from './lead-world.ts';
 import { leaderOf } from './scene-moves.ts';
@@ -91,6 +92,16 @@ function canNobodyLead({ members }: LeadWorld): boolean {
   );
 }
 
+/** What `slotkeeper failover` with these options writes to the key `failover`. */
+export function failoverRequestOf(command: string): FailoverRequest {
+  return {
+    leader: null,
+    candidate: /--candidate (\S+)/.exec(command)?.[1] ?? null,
+    scheduledAt: null,
+    ...(command.includes('--primary-stopped') ? { force: true, isPrimaryStopped: true } : { force: false }),
+  };
+}
+
 /** Returns the command's refusal; null = it was accepted. */
 function run(world: LeadWorld, keys: ClusterKeys, command: string, rescue: Rescue): string | null {
   world.trace.add('operator', `runs ${command}`);
@@ -99,13 +110,8 @@ function run(world: LeadWorld, keys: ClusterKeys, command: string, rescue: Rescu
     world.writeConfig({ ...world.config, pause: false });
     return null;
   }
-  const candidate = /--candidate (\S+)/.exec(command)![1]!;
-  const request = {
-    leader: null,
-    candidate,
-    scheduledAt: null,
-    ...(command.includes('--primary-stopped') ? ({ force: true, isPrimaryStopped: true } as const) : { force: false }),
-  };
+  const request = failoverRequestOf(command);
+  const { candidate } = request;
   const isComplete = world.members.every(({ name }) =>
     rescue.holders.some((holder) => holder.name === name && holder.end),
   );
