@@ -77,6 +77,10 @@ export const executors: Readonly<Partial<Record<StepName, Executor>>> = {
     if (server.slots.has(slotIn(step))) throw new Refusal('the slot already exists');
     server.addPhysicalSlot(slotIn(step), 'operator');
   },
+  writeHeartbeat: (stage) => {
+    const { server } = answering(primaryOf(stage)).host;
+    server.end(server.begin(60n), 'commit', 40n);
+  },
   rejoin: (stage, step) => {
     replaceData(stage, hostOf(stage, step), rejoin);
   },
@@ -97,14 +101,8 @@ export const executors: Readonly<Partial<Record<StepName, Executor>>> = {
     const roster = refusing(() => rosterWithout(stage.keys(), lastWordOf(step)));
     stage.world.putByHand(stage.names.roster, encodeRoster(roster));
   },
-  recreateSlot: (stage, step) => {
-    const keys = stage.keys();
-    const slot = lastWordOf(step);
-    const recreation = refusing(() => recreationOf(keys, { slot, database: null, plugin: null }));
-    stage.properties.givingUp(slot);
-    const operation = requestOperation({ names: stage.names, keys }, { recreate: new Map([[slot, recreation]]) });
-    stage.world.consul.state.transact(null, [operation]);
-  },
+  recreateSlot,
+  recreateUnknownSlot: recreateSlot,
   dropOnStandby: (stage, step) => {
     const member = answering(hostOf(stage, step));
     if (runsAsStandby(member)) dropSlot(stage, member, slotIn(step));
@@ -121,6 +119,17 @@ function startServer(stage: Stage, step: Step): void {
   if (member.host.faults.startFails) throw new Impossible('the server does not start');
   stage.properties.chosen(member, 'agents');
   member.host.start(null);
+}
+
+function recreateSlot(stage: Stage, step: Step): void {
+  const keys = stage.keys();
+  const slot = wordAfter('recreate-slot', step) ?? '';
+  const database = wordAfter('--database', step) ?? null;
+  const plugin = wordAfter('--plugin', step) ?? null;
+  const recreation = refusing(() => recreationOf(keys, { slot, database, plugin }));
+  stage.properties.givingUp(slot);
+  const operation = requestOperation({ names: stage.names, keys }, { recreate: new Map([[slot, recreation]]) });
+  stage.world.consul.state.transact(null, [operation]);
 }
 
 function resume({ world }: Stage): void {

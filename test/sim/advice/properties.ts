@@ -6,7 +6,7 @@ import { othersThan } from '../lead/scene-moves.ts';
 import { flawOf } from '../oracle.ts';
 import type { PgServer } from '../pg-server.ts';
 import type { Branch } from '../wal.ts';
-import { hasAgent, runsAsPrimary, streamsFrom } from './by-hand.ts';
+import { hasAgent, runsAsPrimary, runsAsStandby, streamsFrom } from './by-hand.ts';
 import type { Stage } from './stage.ts';
 
 export type Fault =
@@ -153,7 +153,9 @@ export class Properties {
     const writer = this.#line?.writer;
     if (writer === undefined) return [];
     const hasAll = (member: LeadMember): boolean =>
-      streamsFrom(world, member, writer) || this.#commitsLacking(member, writer) === 0;
+      member === writer ||
+      streamsFrom(world, member, writer) ||
+      (runsAsStandby(member) && this.#commitsLacking(member, writer) === 0);
     return world.members.filter(
       (member) =>
         this.#isReachable(member) && hasAll(member) && this.#isOnLine(member) && this.#flawOn(member, slot) === null,

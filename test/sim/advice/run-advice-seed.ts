@@ -1,5 +1,6 @@
 import { assess } from '../../../src/cluster/assessment.ts';
 import type { Ha } from '../../../src/domain/ha.ts';
+import { sentenceOf } from '../../../src/domain/reason.ts';
 import type { Counts } from '../tally.ts';
 import { hasAgent, runsAsPrimary } from './by-hand.ts';
 import { strike, weaken } from './incidents.ts';
@@ -45,7 +46,11 @@ export async function runAdviceSeed(seed: number): Promise<AdviceReport> {
     await pass(stage, blowInMs);
     await repair(stage, operator);
   }
-  for (const member of world.members) world.killAgent(member);
+  for (const member of world.members) {
+    for (const { why } of member.agent?.turn?.plan.holds ?? [])
+      world.trace.add(member.name, `waits: ${sentenceOf(why)}`);
+    world.killAgent(member);
+  }
   await new Promise((resolve) => setImmediate(resolve));
   return {
     seed,
