@@ -14,7 +14,7 @@ import type { FailoverRequest } from '../../../src/domain/lead.ts';
 import type { LeadMember } from '../lead/lead-world.ts';
 import { failoverRequestOf } from '../lead/operator.ts';
 import { othersThan } from '../lead/scene-moves.ts';
-import { hasAgent, promote, rebuild, rejoin, runsAsPrimary, runsAsStandby } from './by-hand.ts';
+import { hasAgent, promote, rebuild, rejoin, runsAsPrimary, runsAsStandby, streamsFrom } from './by-hand.ts';
 import type { Stage } from './stage.ts';
 
 /** The step has changed nothing, and the operator sees why. */
@@ -49,6 +49,17 @@ export const executors: Readonly<Partial<Record<StepName, Executor>>> = {
     if (stage.patroni === null) throw new Refusal('there is no Patroni');
     refuseIf(stage.patroni.failOver(candidate));
     stage.properties.failedOver(candidate);
+  },
+  patroniSwitchover: (stage, step) => {
+    const candidate = memberNamed(stage, wordAfter('--candidate', step));
+    if (stage.patroni === null) throw new Refusal('there is no Patroni');
+    if (!streamsFrom(stage.world, candidate, primaryOf(stage))) throw new Refusal('no good candidates have been found');
+    refuseIf(stage.patroni.failOver(candidate));
+  },
+  startPatroni: (stage, step) => {
+    const { host } = hostOf(stage, step);
+    if (host.faults.startFails) throw new Impossible('Patroni runs, and the server does not start');
+    throw new Refusal('it is already running');
   },
   failover: (stage, step) => {
     const candidate = memberNamed(stage, wordAfter('--candidate', step));

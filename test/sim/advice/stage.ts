@@ -14,6 +14,7 @@ import { Trace } from '../trace.ts';
 import { follow } from './by-hand.ts';
 import { Patroni } from './patroni.ts';
 import { Properties } from './properties.ts';
+import { simEvidence } from './sim-evidence.ts';
 
 const ignore = (): void => undefined;
 /** Without a leader an agent polls its server as fast as it answers, and that takes most of a history's time. */
@@ -36,7 +37,8 @@ export class Stage {
   readonly #turns = new Map<string, Subject<LearntTurn>>();
 
   constructor(seed: number, ha: Ha) {
-    const ports = (given: AgentPorts, { name }: LeadMember): AgentPorts => this.#withRecords(given, name);
+    const ports = (given: AgentPorts, member: LeadMember): AgentPorts =>
+ this.#withRecords({ ...given, evidence: simEvidence(this.world, member) }, member.name);
     this.world = new LeadWorld(seed, () => this.#witness(), { ports }, 400, true, 3, ha);
     const { world } = this;
     this.names = keysFor(ha);
