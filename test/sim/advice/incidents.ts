@@ -49,9 +49,13 @@ const stopBoth: Blow = (stage, random, member) => {
   random.pick([stopServer, crashServer])(stage, random, member);
 };
 
-/** Health is OK only with a standby, so one host at most stays down. */
+/**
+ * Health is OK only with a standby, so one host at most stays down. Neither does the only one with the latest timeline: giving that
+ * up is a decision that no first step may make.
+ */
 const loseHost: Blow = (stage, random, member) => {
-  const returns = stage.dead.size > 0 || random.chance(0.5);
+  const hasHeir = othersThan(stage.world, member).some(({ host }) => host.server.branch === member.host.server.branch);
+  const returns = stage.dead.size > 0 || !hasHeir || random.chance(0.5);
   stage.tell('incident', `the host of ${member.name} dies${returns ? '' : ' for good'}`);
   stage.world.killHost(member);
   stage.dead.add(member);

@@ -6,7 +6,7 @@ import type { Stage } from './stage.ts';
 
 /** How long a step is given to show its effect before the operator turns to the next one. */
 const effectMs = 15_000;
-/** A step that is still printed after so long is run again. */
+/** A step that has been printed ever since is run again after so long. */
 const againMs = 45_000;
 
 /** Runs the first step that `status` prints, once it has been shown for a while, and reads nothing else. */
@@ -34,6 +34,8 @@ export class Operator {
     this.#tellOf(printed);
     const steps = new Map(printed.steps.map((step) => [wordsOf(step), step]));
     this.#shownSinceMs = new Map([...steps.keys()].map((words) => [words, this.#shownSinceMs.get(words) ?? nowMs]));
+    // A step that is no longer printed has done its work. If it returns, it is a new one.
+    for (const words of this.#ranAtMs.keys()) if (!steps.has(words)) this.#ranAtMs.delete(words);
     for (const [words, step] of steps) {
       const ranAgoMs = nowMs - (this.#ranAtMs.get(words) ?? -Infinity);
       if (ranAgoMs < effectMs) return;

@@ -24,7 +24,8 @@ export function simEvidence({ time, cluster }: LeadWorld, { host, process }: Lea
     },
     stoppedData: () => {
       const { server, systemIdentifier, directory } = host;
-      if (directory === 'empty') return after(answerMs, { role: null, systemIdentifier: null, timeline: null, end: null });
+      if (directory === 'empty')
+        return after(answerMs, { role: null, systemIdentifier: null, timeline: null, end: null });
       const role = host.isMarked ? 'standby' : server.role;
       if (directory !== 'cluster') return after(answerMs, { role, systemIdentifier, timeline: null, end: null });
       const { timeline } = server.branch.at(server.received);

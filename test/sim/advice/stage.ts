@@ -38,7 +38,7 @@ export class Stage {
 
   constructor(seed: number, ha: Ha) {
     const ports = (given: AgentPorts, member: LeadMember): AgentPorts =>
- this.#withRecords({ ...given, evidence: simEvidence(this.world, member) }, member.name);
+      this.#withRecords({ ...given, evidence: simEvidence(this.world, member) }, member.name);
     this.world = new LeadWorld(seed, () => this.#witness(), { ports }, 400, true, 3, ha);
     const { world } = this;
     this.names = keysFor(ha);
