@@ -1,5 +1,6 @@
 // What the operator's steps must never do, judged from the servers themselves.
 
+import { memberKey } from '../../../src/consul/keys.ts';
 import { type Lsn, maxLsn, minLsn } from '../../../src/domain/lsn.ts';
 import type { LeadMember } from '../lead/lead-world.ts';
 import { othersThan } from '../lead/scene-moves.ts';
@@ -47,6 +48,7 @@ export class Properties {
   #line: { readonly branch: Branch; readonly writer: LeadMember } | null = null;
   #choice: Choice | null = null;
   readonly #shownSinceMs = new Map<LeadMember, number>();
+  readonly #heardSinceMs = new Map<LeadMember, number>();
   readonly #counted = new Set<string>();
 
   constructor(stage: Stage) {
@@ -67,8 +69,10 @@ export class Properties {
   observe(): void {
     const { world } = this.#stage;
     for (const member of world.members) {
+      if (!this.#holdsKey(member)) this.#heardSinceMs.delete(member);
+      else if (!this.#heardSinceMs.has(member)) this.#heardSinceMs.set(member, world.time.nowMs());
       const isSeen = (other: LeadMember): boolean =>
-        hasAgent(other) &&
+        this.#holdsKey(other) &&
         (other === member || (!other.host.faults.refusesLogins && streamsFrom(world, other, member)));
       if (!runsAsPrimary(member) || !world.members.some(isSeen)) this.#shownSinceMs.delete(member);
       else if (!this.#shownSinceMs.has(member)) this.#shownSinceMs.set(member, world.time.nowMs());
@@ -174,9 +178,17 @@ export class Properties {
 
   /** The data of a server that does not start is out of reach. */
   #isReachable(member: LeadMember): boolean {
-    const { agent, host } = member;
-    const ranMs = this.#stage.world.time.nowMs() - (agent?.startedAtMs ?? Infinity);
-    return hasAgent(member) && ranMs >= publishedMs && !host.faults.startFails && host.directory === 'cluster';
+    const { host } = member;
+    const heardMs = this.#stage.world.time.nowMs() - (this.#heardSinceMs.get(member) ?? Infinity);
+    return hasAgent(member) && heardMs >= publishedMs && !host.faults.startFails && host.directory === 'cluster';
+  }
+
+  /** An agent that follows a killed one can report nothing until the former's session has ended. */
+  #holdsKey(member: LeadMember): boolean {
+    const { world, names } = this.#stage;
+    const own = member.agent?.turn?.view.session;
+    const holder = world.consul.state.keys.get(memberKey(names, member.name))?.session;
+    return hasAgent(member) && own?.kind === 'held' && own.id === holder;
   }
 
   /** How many commits of the line `other` has and `member` lacks. */

@@ -42,7 +42,8 @@ export async function runAdviceSeed(seed: number): Promise<AdviceReport> {
     weaken(stage, random, blowInMs);
     stage.later(blowInMs, () => strike(stage, random));
     if (random.chance(0.4)) stage.later(blowInMs + random.int(500, 40_000), () => strike(stage, random));
-    // Otherwise a pause would be over before the incident.
+    // The operator comes later, or a pause would be over before the incident.
+    properties.observe();
     await pass(stage, blowInMs);
     await repair(stage, operator);
   }
