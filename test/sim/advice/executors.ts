@@ -3,6 +3,7 @@
 import { configIn } from '../../../src/cluster/config.ts';
 import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
 import { rosterWithout } from '../../../src/commands/members/forget-member.ts';
+import { lossesUpTo } from '../../../src/commands/slots/acknowledge-loss.ts';
 import { recreationOf } from '../../../src/commands/slots/recreate-slot.ts';
 import { requestOperation } from '../../../src/commands/slots/slot-requests.ts';
 import { encodeFailover } from '../../../src/consul/codec/lead.ts';
@@ -114,6 +115,11 @@ export const executors: Readonly<Partial<Record<StepName, Executor>>> = {
   },
   recreateSlot,
   recreateUnknownSlot: recreateSlot,
+  acknowledgeLoss: (stage, step) => {
+    const id = lastWordOf(step);
+    if (refusing(() => lossesUpTo(stage.keys(), id)).length > 0)
+      stage.world.putByHand(stage.names.acknowledgedLoss, id);
+  },
   dropOnStandby: (stage, step) => {
     const member = answering(hostOf(stage, step));
     if (runsAsStandby(member)) dropSlot(stage, member, slotIn(step));
