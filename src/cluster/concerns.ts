@@ -6,16 +6,14 @@ import { isMostlyConfirmed } from '../domain/consumer.ts';
 import { hint } from '../domain/hints/hint.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
-import { afterLoss } from '../domain/runbook/after-loss.ts';
 import { actionOf } from '../domain/runbook/entry.ts';
 import { heldReasonEntries } from '../domain/runbook/held-reasons.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
 import { configIn } from './config.ts';
 import { type Consumer, endangeredConsumersIn } from './consumers.ts';
 import { failoverConcerns } from './failover-concerns.ts';
-import { rankingIn } from './known-servers.ts';
-import { lastCopiesOf, wayBackHint } from './last-copies.ts';
 import { lossConcerns } from './losses.ts';
+import { lostSlots } from './lost-slots.ts';
 import { memberConcerns } from './member-concerns.ts';
 import { currentStatus, seesNoKeys } from './members.ts';
 import { memberSlotIn } from './names.ts';
@@ -61,26 +59,6 @@ function unreadableKeys(keys: ClusterKeys): readonly Concern[] {
   return [initialize, leader, status, history, slotHistory, terms, removals, roster, leaderHistory].flatMap((key) =>
     key?.problem == null ? [] : [ofCluster('key', 'error', key.problem)],
   );
-}
-
-/** A loss stays true when the leader that recorded it is gone. */
-function lostSlots(keys: ClusterKeys): readonly Concern[] {
-  return [...(keys.status?.value?.extras?.lost ?? [])].map(([slot, { from, why }]) => {
-    const holder = bestHolderOf(keys, slot);
-    const where = holder === null ? '' : ' from the primary';
-    const found = `${slot}: its consumer cannot get the changes since ${formatLsn(from)}${where} (${why})`;
-    const fix =
-      holder === null
-        ? afterLoss(slot)
-        : hint`${wayBackHint(keys, holder)}. Otherwise the copy is given up. ${afterLoss(slot)}`;
-    return { ...ofCluster('lost slot', 'error', found, fix), code: 'changes_lost', names: [slot], isCritical: true };
-  });
-}
-
-function bestHolderOf(keys: ClusterKeys, slot: string): string | null {
-  const holders = lastCopiesOf(keys, slot);
-  if (holders.length === 0) return null;
-  return rankingIn(keys).order.find(({ name, isSuperseded }) => holders.includes(name) && !isSuperseded)?.name ?? null;
 }
 
 function absentSlots(keys: ClusterKeys): readonly Concern[] {

@@ -25,7 +25,9 @@ import { positionInFailover } from './standby-position.ts';
 import { mayLackCommits } from './sync.ts';
 
 /** What a command has just found by asking the servers itself, by name. It overrides the keys, which outlive a host. */
-export type Asked = ReadonlyMap<string, ServerAnswer | { readonly kind: 'wal' }>;
+export type Asked = ReadonlyMap<string, AskedServer>;
+
+export type AskedServer = ServerAnswer | { readonly kind: 'wal' };
 
 /** The name of an upstream whose address is not known. */
 const unnamedUpstream = 'the upstream server';
@@ -129,7 +131,7 @@ function withHeard(server: KnownServer, heard: Heard | undefined): KnownServer {
   }
 }
 
-function withAnswer(keys: ClusterKeys, server: KnownServer, answer: ReturnType<Asked['get']>): KnownServer {
+function withAnswer(keys: ClusterKeys, server: KnownServer, answer: AskedServer | undefined): KnownServer {
   const isReportedStandby = server.hasAgent && server.role === 'standby';
   if (answer?.kind === 'standby') {
     const timeline = server.timeline ?? publishedTimeline(keys) ?? 1;
@@ -140,7 +142,7 @@ function withAnswer(keys: ClusterKeys, server: KnownServer, answer: ReturnType<A
   }
   if (answer?.kind === 'primary') return withHeard(server, 'primary');
   if (isReportedStandby) return withReportedPosition(keys, server);
-  if (answer !== undefined && answer.kind !== 'none') return withHeard(server, answer.kind);
+  if (answer?.kind === 'error' || answer?.kind === 'wal') return withHeard(server, answer.kind);
   if (server.state !== 'running') return server;
   return { ...server, state: 'unknown', shownBy: null, obstacle: 'it does not answer' };
 }
@@ -227,6 +229,7 @@ function asStopped(keys: ClusterKeys, server: KnownServer, member: Member): Know
   const unknownSlots = role === 'primary' ? [] : slotsToKeep(keys.status?.value);
   const slotRisk = unknownSlots.length + lostSlotsIn(keys).length;
   const stopped: KnownServer = { ...server, state: 'stopped', role, timeline, end, isSuperseded, slotRisk };
+  if (isForeign) return { ...stopped, end: null, obstacle: 'it belongs to another cluster' };
   if (isSuperseded) return { ...stopped, obstacle: 'the cluster has continued without its data' };
   if (role === 'standby' && isTaggedOut(member.tags)) return { ...stopped, obstacle: 'it is tagged nofailover' };
   return end === null ? stopped : { ...stopped, obstacle: null };

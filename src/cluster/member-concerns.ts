@@ -10,7 +10,9 @@ import { hints } from '../domain/runbook/problems.ts';
 import { isExcluded, slotNameFromMemberName, type SlotVerdict } from '../domain/slot.ts';
 import { writeMinute } from '../domain/timestamp.ts';
 import { type Concern, ofCluster, type Subject } from './concern.ts';
+import { isPausedIn } from './config.ts';
 import { abandonedLeader } from './failover-concerns.ts';
+import { promotesItself } from './members.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { isBesidePatroni } from './patroni-election.ts';
 import { isRebuilding } from './rebuilding-members.ts';
@@ -101,6 +103,7 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
   } else if (session === null) add('agent', 'error', 'its Consul session has ended', 'start the agent there');
   if (isRebuilding({ session, value }))
     add('server', 'warning', `its data is being rebuilt (${state})`, 'wait until it streams');
+  else if (isPausedLeaderDown(keys, name, value)) concerns.push(stoppedLeaderConcern(name));
   else if (state !== 'running') {
     const found =
       state === 'stopping' ? 'PostgreSQL has not finished its shutdown' : `PostgreSQL is not running (${state})`;
@@ -111,8 +114,25 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
     ...concerns,
     ...streamConcerns(keys, name, value),
     ...problems.map((code) => reportedConcern(name, code)),
-    ...verdictConcerns(name, [...slots.values()], problems),
+    ...verdictConcerns(name, [...slots.values()], problems).map((concern) => withPause(keys, concern)),
   ];
+}
+
+/** In a pause the agents neither replace nor drop a slot, so waiting does not help. */
+function withPause(keys: ClusterKeys, concern: Concern): Concern {
+  if (concern.fix !== null || !isPausedIn(keys)) return concern;
+  return { ...concern, fix: hint`no copy is replaced in a pause; when the maintenance is over, ${step.resume(null)}` };
+}
+
+/** In a pause, a managing agent keeps the leader key although its server is stopped, and nothing starts or replaces that. */
+function isPausedLeaderDown(keys: ClusterKeys, name: string, { state }: Member): boolean {
+  return state === 'stopped' && name === leaderName(keys) && promotesItself(keys) && isPausedIn(keys);
+}
+
+function stoppedLeaderConcern(member: string): Concern {
+  const found = 'PostgreSQL is not running (stopped), and is not started while the cluster is paused';
+  const fix = hint`when the maintenance is over, ${step.resume(null)}`;
+  return { member, subject: 'server', state: 'error', found, fix, isCritical: true };
 }
 
 /** Without a leader, the concern about that has the only steps, so that no two hints start different primaries. */

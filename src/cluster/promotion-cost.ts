@@ -9,9 +9,10 @@ import { sentenceOf } from '../domain/reason.ts';
 import { mostNames } from './concern.ts';
 import { type Asked, rankingOf, serversIn } from './known-servers.ts';
 import { lastCopiesOf } from './last-copies.ts';
+import { lastLeaderIn } from './members.ts';
 import { meaningInRunbook } from './outlook-fixes.ts';
-import { lackedBy, runsText } from './ranking-words.ts';
-import { compareEnds, type KnownServer, type Ranking, runningPrimaryOf } from './ranking.ts';
+import { furtherLeader, lackedBy, runsText } from './ranking-words.ts';
+import { hasMoreData, type KnownServer, losesLess, type Ranking, runningPrimaryOf } from './ranking.ts';
 import { fateOf, isHarmless, slotsOn } from './slot-outlook.ts';
 import { slotsToKeep } from './slot-risk.ts';
 
@@ -20,7 +21,7 @@ export interface PromotionCost {
   readonly refusal: string | null;
   /** What the promotion loses, each as a sentence. */
   readonly losses: readonly string[];
-  /** The server with which less is lost; null = this standby is as good as any. */
+  /** The server with which less is or may be lost; null = this standby is as good as any. */
   readonly better: KnownServer | null;
 }
 
@@ -35,10 +36,15 @@ export function promotionCost(keys: ClusterKeys, name: string, look: ServerLook,
   if (running !== null) return { refusal: refusalBeside(running), losses: [], better: null };
   const here = ranking.order.find((server) => server.name === name);
   if (here === undefined) throw new Error(`the ranking lacks ${name}`);
-  const further = ranking.order.find((server) => !server.isSuperseded && hasMoreData(server, here)) ?? null;
+  const further = ranking.order.find((server) => hasMoreData(server, here)) ?? null;
   const losses = [...commitLosses(keys, ranking, here, further), ...slotLosses, ...consumerLosses(here)];
-  const safer = ranking.order.find((server) => server.obstacle === null && isSafer(server, here)) ?? null;
-  return { refusal: null, losses, better: further ?? (losses.length === 0 ? null : safer) };
+  const safer = ranking.order.find((server) => server.obstacle === null && losesLess(server, here)) ?? null;
+  const better = further ?? furtherLeader(keys, ranking, here) ?? (losses.length === 0 ? null : safer);
+  const unheard = ranking.unheard.filter((server) => server.name !== lastLeaderIn(keys));
+  const doubts = unheard.map(
+    (server) => `the data of ${server.name} is unknown, and commits that only it has will be lost`,
+  );
+  return { refusal: null, losses: [...losses, ...doubts], better: better ?? unheard[0] ?? null };
 }
 
 /** A timeline from the control file can be earlier than that of the standby's WAL. Then only positions are compared. */
@@ -52,16 +58,6 @@ function refusalBeside(server: KnownServer): string {
   const isMissing = server.isMember && !server.hasAgent && server.role === null;
   const forget = isMissing ? '. If the server at its address is no longer that member, use forget-member' : '';
   return `${runsText(server)}; stop it first, or use --force${forget}`;
-}
-
-function hasMoreData(server: KnownServer, than: KnownServer): boolean {
-  return (compareEnds(server, than) ?? 0) > 0;
-}
-
-/** Whether it keeps slots or consumers that `here` does not, and has the same commits. */
-function isSafer(server: KnownServer, here: KnownServer): boolean {
-  if (server.end === null || hasMoreData(here, server)) return false;
-  return server.slotRisk < here.slotRisk || server.consumerProblems.length < here.consumerProblems.length;
 }
 
 function commitLosses(

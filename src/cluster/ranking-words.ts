@@ -11,7 +11,7 @@ import { type Reason, sentenceOf } from '../domain/reason.ts';
 import { isPausedIn } from './config.ts';
 import { lastLeaderIn } from './members.ts';
 import { isBesidePatroni, lagInElection, patroniNameOf, patroniRefuses } from './patroni-election.ts';
-import { bestStandby, type KnownServer, type Ranking } from './ranking.ts';
+import type { KnownServer, Ranking } from './ranking.ts';
 
 /** What shows that this server runs, as a clause. */
 export function runsText({ name, role, shownBy, hasAgent }: KnownServer): string {
@@ -71,13 +71,32 @@ export function vacancyHint(keys: ClusterKeys, ranking: Ranking): Advice {
 function useHint(keys: ClusterKeys, ranking: Ranking, server: KnownServer): Hint {
   // The risk of the promotion covers the primary that is gone.
   const unheard = ranking.unheard.filter(({ name, state }) => name !== lastLeaderIn(keys) || state === 'running');
-  if (server.state !== 'stopped') return joined([...unheardHints(unheard), promotionHint(keys, ranking, server)], '; ');
-  const absent = listed(unheard.map(({ name }) => inProse(name)));
-  const mayBePromoted = server.role === 'primary' && unheard.length > 0;
+  if (server.state !== 'stopped') {
+    const further = furtherLeader(keys, ranking, server);
+    const first = further === null ? [] : [furtherLeaderHint(further)];
+    return joined([...first, ...unheardHints(unheard), promotionHint(keys, ranking, server)], '; ');
+  }
+  const silent = unheard.filter(({ role }) => role === null);
+  const absent = listed(silent.map(({ name }) => inProse(name)));
+  const mayBePromoted = server.role === 'primary' && silent.length > 0;
   const caution = mayBePromoted ? `make sure that no standby has been promoted, also not ${absent}, then ` : '';
   const start = hint`${caution}${startHint(keys, server)}`;
-  const standby = bestStandby(ranking);
-  return standby === null ? start : hint`${start}. Only if it cannot start: ${promotionHint(keys, ranking, standby)}`;
+  const next = ranking.order
+    .slice(ranking.order.indexOf(server) + 1)
+    .find(({ obstacle, role }) => obstacle === null && role === 'standby');
+  return next === undefined ? start : hint`${start}. Only if it cannot start: ${useHint(keys, ranking, next)}`;
+}
+
+/** The last leader, if its agent is gone, and it has published more WAL than this standby has; otherwise null. */
+export function furtherLeader(keys: ClusterKeys, ranking: Ranking, standby: KnownServer): KnownServer | null {
+  const last = ranking.unheard.find(({ name }) => name === lastLeaderIn(keys));
+  if (last?.state !== 'unknown' || last.hasAgent) return null;
+  return (lackedBy(keys, ranking, standby) ?? 0n) > 0n ? last : null;
+}
+
+/** Its agent then shows whether that data can be started. */
+function furtherLeaderHint({ name }: KnownServer): Hint {
+  return hint`if the host of ${inProse(name)} is up, promote nothing yet, but ${step.startAgent(name)}`;
 }
 
 /** Patroni may promote at any moment unless it is paused, so only Patroni may start a server then. */
@@ -120,12 +139,17 @@ function decideHint(
   server: KnownServer | null,
   rivals: readonly KnownServer[],
 ): Hint {
-  const running = rivals.filter(({ state }) => state === 'running');
+  const running = rivals.filter(({ state, role }) => state === 'running' && role === 'primary');
   if (running.length > 0) {
     const stops = running.map(({ name }) => step.stopPrimary(name, null));
     return hint`${joined(stops, ' and ')}, because the cluster has had a later timeline. If that is lost for good, run \`slotkeeper explain older_timeline\` instead`;
   }
-  const all = listed([...(server === null ? [] : [server]), ...rivals].map(withEnd));
-  const keep = server === null ? '' : hint`To keep ${inProse(server.name)}: ${useHint(keys, ranking, server)}. `;
-  return hint`decide first which data to keep: ${all} may each have commits that the others lack. ${keep}Copy the data directory of any other before it rejoins. To keep an earlier timeline, run \`slotkeeper explain older_timeline\``;
+  const earlier = 'To keep an earlier timeline, run `slotkeeper explain older_timeline`';
+  if (server === null) {
+    const last = inProse(lastLeaderIn(keys) ?? 'the last leader');
+    return hint`bring back ${last}, which alone has the latest timeline. If it is lost, decide which data to keep: ${listed(rivals.map(withEnd), 'or')}. ${earlier}`;
+  }
+  const all = listed([server, ...rivals].map(withEnd));
+  const keep = hint`To keep ${inProse(server.name)}: ${useHint(keys, ranking, server)}`;
+  return hint`decide first which data to keep: ${all} may each have commits that the others lack. ${keep}. Copy the data directory of any other before it rejoins. ${earlier}`;
 }

@@ -154,6 +154,9 @@ export function latestAmong<Server extends Pick<KnownServer, 'timeline'>>(server
 function withoutPrimary(order: readonly KnownServer[]): Answer {
   const server = order.find(({ obstacle }) => obstacle === null);
   if (server === undefined) return { kind: 'none' };
+  // The latest timeline is gone with its primary, and the data that it had left behind is now the best.
+  const better = order.filter((other) => other.isSuperseded && losesLess(other, server));
+  if (better.length > 0) return { kind: 'decide', server: null, rivals: [...better, server] };
   const rivals = order.filter((other) => other !== server && hasWrittenApart(other, server));
   if (rivals.length > 0) return { kind: 'decide', server, rivals };
   return { kind: server.state === 'stopped' ? 'start' : 'promote', server };
@@ -166,6 +169,24 @@ function withoutPrimary(order: readonly KnownServer[]): Answer {
 function hasWrittenApart(other: KnownServer, server: KnownServer): boolean {
   if (other.role !== 'primary' || other.isSuperseded || other.end === null) return false;
   return server.role === 'primary' || other.timeline !== server.timeline;
+}
+
+/** Whether `server` has commits that `other` lacks. */
+export function hasMoreData(server: KnownServer, other: KnownServer): boolean {
+  return isComparable(server, other) && (compareEnds(server, other) ?? 0) > 0;
+}
+
+/** Whether `server` has more commits than `other`, or the same and keeps more slots or consumers. */
+export function losesLess(server: KnownServer, other: KnownServer): boolean {
+  if (hasMoreData(server, other)) return true;
+  if (!isComparable(server, other) || compareEnds(server, other) !== 0) return false;
+  if (server.slotRisk !== other.slotRisk) return server.slotRisk < other.slotRisk;
+  return server.consumerProblems.length < other.consumerProblems.length;
+}
+
+/** Superseded data counts only if it is a primary's on the other's timeline. */
+function isComparable(server: KnownServer, other: KnownServer): boolean {
+  return !server.isSuperseded || (server.role === 'primary' && server.timeline === other.timeline);
 }
 
 /** Above 0 = the first one has newer data; null = that of one of them is unknown. */
@@ -186,9 +207,9 @@ function byMerit(sites: FavouredSites): (a: KnownServer, b: KnownServer) => numb
     preferring(({ end }) => end !== null),
     preferring(({ isSuperseded }) => !isSuperseded),
     (a, b) => compareEnds(b, a) ?? 0,
-    preferring(({ mayLackCommits }) => !mayLackCommits),
     (a, b) => a.slotRisk - b.slotRisk,
     preferring(({ consumerProblems }) => consumerProblems.length === 0),
+    preferring(({ mayLackCommits }) => !mayLackCommits),
     // A primary that has stopped with nothing left to send is the first half of a switchover.
     preferring(({ state }) => state === 'running'),
     preferring(({ role }) => role === 'primary'),

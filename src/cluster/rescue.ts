@@ -40,7 +40,8 @@ export function rescueIn(keys: ClusterKeys): Rescue | null {
   const isPaused = isPausedIn(keys);
   const canReturn = ({ name }: KnownServer): boolean => {
     const code = unfitCodeIn(keys, name);
-    return (candidate === null || name === lastLeaderIn(keys)) && (code === 'paused' || code === 'server_down');
+    // A stopped server shows its data only after it has been started, which a pause prevents.
+    return code === 'server_down' || (code === 'paused' && (candidate === null || name === lastLeaderIn(keys)));
   };
   if (isPaused && holders.some(canReturn)) {
     const former = unfencedIn(keys)?.leader;

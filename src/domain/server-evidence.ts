@@ -9,12 +9,31 @@ export type ServerAnswer =
   | { readonly kind: 'standby'; readonly systemIdentifier: string | null; readonly position: Lsn }
   /** PostgreSQL has replied, but not with its role. Whatever the error is, open sessions may still commit. */
   | { readonly kind: 'error' }
+  /** The host accepts the connection, but sends nothing: the postmaster hangs, or a proxy has lost its server. */
+  | { readonly kind: 'mute' }
   | { readonly kind: 'none' };
 
-/** What is known of another server, the strongest evidence first. `wal`: it gives no answer, but WAL arrives from it. */
+/** By name. */
+export type Answers = ReadonlyMap<string, ServerAnswer['kind']>;
+
+/** What is known of another server, the strongest evidence first. `wal`: it gives no answer, but a stream from it is alive. */
 export const heardKinds = ['primary', 'standby', 'wal', 'error', 'none'] as const;
 
 export type Heard = (typeof heardKinds)[number];
+
+/** This standby's stream from a server that it has asked. */
+export type StreamFrom = 'none' | 'idle' | 'arriving';
+
+/**
+ * A receiver reports an idle stream from a dead host too. But such a host accepts no connection, and a living one closes the
+ * stream when its server ends.
+ */
+export function heardFrom(answer: ServerAnswer['kind'], stream: StreamFrom): Heard {
+  if (answer === 'primary' || answer === 'standby') return answer;
+  if (stream === 'arriving') return 'wal';
+  if (answer === 'mute') return stream === 'idle' ? 'wal' : 'none';
+  return answer;
+}
 
 /** An address may have passed to a server of another cluster. Null = that identifier is unknown. */
 export function withinCluster(answer: ServerAnswer, systemIdentifier: string | null): ServerAnswer {

@@ -9,7 +9,7 @@ import type { Lsn } from '../domain/lsn.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { Measured } from '../domain/progress.ts';
 import type { AgentRequest } from '../domain/request.ts';
-import type { Heard, StoppedData } from '../domain/server-evidence.ts';
+import type { Answers, StoppedData } from '../domain/server-evidence.ts';
 import type { ServerLook, ServerTrouble } from '../domain/server.ts';
 import type { Self, SessionState } from './view.ts';
 
@@ -35,7 +35,7 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
       readonly probed?: { readonly probe: Probe; readonly startedAtMs: number };
     }
   /** What the servers without an agent have answered, by name. */
-  | { readonly kind: 'answers'; readonly answers: ReadonlyMap<string, Heard> }
+  | { readonly kind: 'answers'; readonly answers: Answers }
   | { readonly kind: 'lease'; readonly event: LeaseEvent }
   | { readonly kind: 'vitals'; readonly vitals: Vitals }
   | { readonly kind: 'timeline_history'; readonly timeline: number; readonly switches: readonly TimelineSwitch[] }

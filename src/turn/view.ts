@@ -13,7 +13,7 @@ import type { PositionMemory } from '../domain/positions.ts';
 import type { Problem } from '../domain/problem.ts';
 import type { Measurements } from '../domain/progress.ts';
 import type { RemoteReport } from '../domain/remote-slots.ts';
-import type { Heard, StoppedData } from '../domain/server-evidence.ts';
+import type { Answers, StoppedData } from '../domain/server-evidence.ts';
 import type { FeedbackMode, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
 import type { ServiceState } from '../domain/service.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
@@ -85,7 +85,7 @@ export interface LocalView {
   /** Standby: when a look last showed newly received WAL; absent = none has. */
   readonly walArrivedAtMs?: number | undefined;
   /** The last answers of the servers that this agent asks while there is no leader, by name. */
-  readonly answers?: ReadonlyMap<string, Heard>;
+  readonly answers?: Answers;
   /** The history of the present timeline, on a primary; null = not read yet. */
   readonly history: { readonly timeline: number; readonly switches: readonly TimelineSwitch[] } | null;
 }

@@ -3,7 +3,7 @@
 
 import { missingMembersIn } from '../../cluster/roster.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import type { Heard } from '../../domain/server-evidence.ts';
+import { type Heard, heardFrom, type StreamFrom } from '../../domain/server-evidence.ts';
 import { senderOf } from '../../domain/server.ts';
 import { isSameHost, parseUrl, type UrlAddress } from '../../domain/url.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
@@ -49,13 +49,12 @@ export function heardOfOthers(view: View): ReadonlyMap<string, Heard> {
   for (const { name, isUpstream } of serversToAsk(view)) {
     const answer = view.local.answers?.get(name);
     if (answer === undefined) return new Map();
-    const isSilent = answer === 'none' || answer === 'error';
-    heard.set(name, isSilent && isUpstream && isWalArriving(view) ? 'wal' : answer);
+    heard.set(name, heardFrom(answer, isUpstream ? ownStream(view) : 'none'));
   }
   return heard;
 }
 
-function isWalArriving({ local, nowMs }: View): boolean {
-  const isStreaming = freshLook(local)?.receiver?.status === 'streaming';
-  return isStreaming && local.walArrivedAtMs !== undefined && nowMs - local.walArrivedAtMs < arrivalCountsMs;
+function ownStream({ local, nowMs }: View): StreamFrom {
+  if (freshLook(local)?.receiver?.status !== 'streaming') return 'none';
+  return local.walArrivedAtMs !== undefined && nowMs - local.walArrivedAtMs < arrivalCountsMs ? 'arriving' : 'idle';
 }

@@ -1,7 +1,7 @@
 import { distinctUntilChanged, exhaustMap, map, type Observable, of, skip, startWith, switchMap, timer } from 'rxjs';
 import { type Clock, momentOf } from '../../base/clock.ts';
 import { equal } from '../../base/equal.ts';
-import { type Heard, withinCluster } from '../../domain/server-evidence.ts';
+import { type Answers, withinCluster } from '../../domain/server-evidence.ts';
 import { attempt } from '../../manage/watch/attempt.ts';
 import type { EvidencePort } from '../../postgres/monitor-port.ts';
 import type { Observation } from '../../turn/observation.ts';
@@ -28,7 +28,7 @@ export async function askOthers(
   port: EvidencePort,
   { servers, systemIdentifier }: Question,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, Heard>> {
+): Promise<Answers> {
   const answers = servers.map(async ({ name, address }) => {
     const answer = withinCluster(await port.askServer(address, signal), systemIdentifier);
     return [name, answer.kind] as const;
@@ -38,8 +38,8 @@ export async function askOthers(
 
 /** Emits the answers whenever they change, and an empty list once there is nobody to ask. */
 export function watchOtherServers(views$: Observable<View>, port: EvidencePort, clock: Clock): Observable<Observation> {
-  const none: ReadonlyMap<string, Heard> = new Map();
-  const answers$ = (question: Question): Observable<ReadonlyMap<string, Heard>> =>
+  const none: Answers = new Map();
+  const answers$ = (question: Question): Observable<Answers> =>
     timer(0, askEveryMs, clock.scheduler).pipe(
       exhaustMap(() => attempt(clock, answerMs, (signal) => askOthers(port, question, signal))),
     );
@@ -48,7 +48,7 @@ export function watchOtherServers(views$: Observable<View>, port: EvidencePort, 
     distinctUntilChanged<Question>(equal),
     switchMap((question) => (question.servers.length === 0 ? of(none) : answers$(question))),
     startWith(none),
-    distinctUntilChanged<ReadonlyMap<string, Heard>>(equal),
+    distinctUntilChanged<Answers>(equal),
     skip(1),
     map((answers): Observation => ({ kind: 'answers', answers, ...momentOf(clock) })),
   );

@@ -4,11 +4,11 @@ import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
 import { equal } from '../../base/equal.ts';
-import type { Asked } from '../../cluster/known-servers.ts';
+import type { Asked, AskedServer } from '../../cluster/known-servers.ts';
 import { addressOf } from '../../cluster/members.ts';
 import { missingMembersIn } from '../../cluster/roster.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { type ServerAnswer, withinCluster } from '../../domain/server-evidence.ts';
+import { heardFrom, type ServerAnswer, type StreamFrom, withinCluster } from '../../domain/server-evidence.ts';
 import { hasReceivedWal, senderOf, type ServerLook } from '../../domain/server.ts';
 import { parseUrl, type UrlAddress } from '../../domain/url.ts';
 import { pause } from '../../postgres/control/pause.ts';
@@ -57,14 +57,18 @@ export async function askServers(ports: AskingPorts, keys: ClusterKeys, here: He
     return [name, hasLeft ? withinCluster(answer, here.look.systemIdentifier) : answer];
   };
   const aliases = upstreams.filter(({ address }) => !members.some((member) => equal(member.address, address)));
-  const answers = new Map<string, ServerAnswer | { readonly kind: 'wal' }>();
+  const answers = new Map<string, ServerAnswer>();
   for (const [name, answer] of await Promise.all([...members, ...aliases].map(ask)))
-    if (!answers.has(name) || answers.get(name)?.kind === 'none' || answer.kind === 'primary')
-      answers.set(name, answer);
+    if (!answers.has(name) || isSilent(answers.get(name)) || answer.kind === 'primary') answers.set(name, answer);
   const sender = upstreams.find(({ address }) => equal(address, senderOf(here.look)));
-  const isSilent = sender !== undefined && answers.get(sender.name)?.kind === 'none';
-  if (isSilent && (await isWalArriving(ports, stop))) answers.set(sender.name, { kind: 'wal' });
-  return answers;
+  const ofSender = answers.get(sender?.name ?? '');
+  if (sender === undefined || ofSender === undefined || !isSilent(ofSender)) return answers;
+  const heard = heardFrom(ofSender.kind, await ownStream(ports, stop));
+  return heard === 'wal' ? new Map<string, AskedServer>(answers).set(sender.name, { kind: heard }) : answers;
+}
+
+function isSilent(answer: ServerAnswer | undefined): boolean {
+  return answer?.kind === 'none' || answer?.kind === 'mute';
 }
 
 function membersBeside(keys: ClusterKeys, self: string): readonly Target[] {
@@ -112,10 +116,11 @@ async function resolved(host: string): Promise<readonly string[]> {
 }
 
 /** A primary whose postmaster hangs, or that only new connections cannot reach, still commits. */
-async function isWalArriving({ server, clock }: AskingPorts, stop: AbortSignal): Promise<boolean> {
+async function ownStream({ server, clock }: AskingPorts, stop: AbortSignal): Promise<StreamFrom> {
   const before = await server.look(stop);
-  if (before.receiver?.status !== 'streaming') return false;
+  if (before.receiver?.status !== 'streaming') return 'none';
   await pause(clock, watchStreamMs, stop);
   const after = await server.look(stop);
-  return after.receiver?.status === 'streaming' && hasReceivedWal(before, after);
+  if (after.receiver?.status !== 'streaming') return 'none';
+  return hasReceivedWal(before, after) ? 'arriving' : 'idle';
 }

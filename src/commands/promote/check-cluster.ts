@@ -41,7 +41,7 @@ export async function checkCluster(check: Check, stop: AbortSignal): Promise<Clu
 }
 
 function betterText({ name, state }: KnownServer): string {
-  return state === 'stopped' ? `starting ${name} instead loses less` : `${name} is the better choice`;
+  return state === 'running' ? `${name} is the better choice` : `if ${name} can be started, that may lose less`;
 }
 
 /** The keys that name the other members; null = they are not known, and a warning says why. */

@@ -7,23 +7,24 @@ import { oneRow, type Statement } from '../connection/statement.ts';
 import { ServerError } from '../port.ts';
 import type { Address, Credentials } from '../settings.ts';
 import { systemIdentifier } from '../sql/system-identifier.ts';
-import { ping } from './ping.ts';
+import { pingOrMute } from './ping.ts';
 
 /** The longest time that `askServer` waits for a silent host. */
-export const askServerMs = 1_000;
+const askServerMs = 1_000;
 
 /**
  * Asks the server on another host for its role. The login can fail or hang for any reason, also on this side, while the server's
  * open sessions commit. So a ping, which needs no login, shows whether it runs. Rejects only if `stop` is aborted.
  */
 export async function askServer(address: Address, credentials: Credentials, stop: AbortSignal): Promise<ServerAnswer> {
-  const pinged = ping(address, credentials.user, askServerMs);
+  const pinged = pingOrMute(address, credentials.user, askServerMs);
   try {
     return await askWithLogin(address, credentials, withTimeout(stop, askServerMs));
   } catch (error) {
     stop.throwIfAborted();
-    const hasReplied = error instanceof ServerError && error.sqlstate !== null;
-    return { kind: hasReplied || (await pinged) !== 'none' ? 'error' : 'none' };
+    if (error instanceof ServerError && error.sqlstate !== null) return { kind: 'error' };
+    const reply = await pinged;
+    return { kind: reply === 'none' || reply === 'mute' ? reply : 'error' };
   }
 }
 

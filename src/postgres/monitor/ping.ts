@@ -11,7 +11,13 @@ export type PingAnswer = 'accepting' | 'rejecting' | 'none';
 const protocolVersion = 3 << 16;
 
 /** Like pg_isready: sends a startup message and reads the first reply. It needs no password, no certificate and no file. */
-export function ping(address: Address, user: string, timeoutMs: number): Promise<PingAnswer> {
+export async function ping(address: Address, user: string, timeoutMs: number): Promise<PingAnswer> {
+  const answer = await pingOrMute(address, user, timeoutMs);
+  return answer === 'mute' ? 'none' : answer;
+}
+
+/** The same. `mute`: the connection was accepted, and stayed open without a reply. */
+export function pingOrMute(address: Address, user: string, timeoutMs: number): Promise<PingAnswer | 'mute'> {
   // With `trust` or `peer` the server completes the login before it replies.
   const options = triggerOptions(triggerWayOf(address, user));
   const forTriggers = options === '' ? '' : `options\0${options}\0`;
@@ -21,7 +27,11 @@ export function ping(address: Address, user: string, timeoutMs: number): Promise
   packet.writeInt32BE(protocolVersion, 4);
   return new Promise((resolve) => {
     const socket = socketTo(address);
-    const timer = setTimeout(() => socket.destroy(), timeoutMs);
+    let isHeldOpen = false;
+    const timer = setTimeout(() => {
+      isHeldOpen = !socket.pending;
+      socket.destroy();
+    }, timeoutMs);
     let reply = '';
     socket.on('data', (chunk: Buffer) => {
       reply += chunk.toString('latin1');
@@ -31,7 +41,8 @@ export function ping(address: Address, user: string, timeoutMs: number): Promise
     socket.on('close', () => {
       clearTimeout(timer);
       if (reply.includes(`\0C${sqlstate.cannotConnectNow}\0`)) resolve('rejecting');
-      else resolve(/^[RE]/.test(reply) ? 'accepting' : 'none');
+      else if (/^[RE]/.test(reply)) resolve('accepting');
+      else resolve(isHeldOpen ? 'mute' : 'none');
     });
     socket.write(packet);
   });

@@ -33,7 +33,7 @@ function isProved(view: View, look: ServerLook, slot: LogicalSlot, position: Lsn
 }
 
 /** Whether the consumer read this very slot that far while this server was the primary, in WAL that the cluster has kept. */
-function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean {
+export function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean {
   const known = view.ledger?.slots.get(slot.name);
   if (known?.primaryTimeline === undefined || slot.identity === null || known.identity !== slot.identity) return false;
   const { asPrimary } = view.memory;

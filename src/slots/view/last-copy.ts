@@ -3,6 +3,7 @@ import { maxLsn } from '../../domain/lsn.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import type { View } from '../../turn/view.ts';
+import { wasReadOnPrimary } from './consumed.ts';
 import { lossOf, undecodableBecause } from './decodable.ts';
 import { followsRemoteSlots, standbyClusterOf } from './standby-cluster.ts';
 
@@ -17,6 +18,8 @@ export function isLastCopy(view: View, { name }: LogicalSlot): boolean {
 export function isUsableLastCopy(view: View, copy: LogicalSlot): boolean {
   const lost = currentStatus(view.consul.keys)?.extras?.lost.get(copy.name);
   if (lost === undefined || !isLastCopy(view, copy) || copy.temporary || copy.confirmedFlushLsn === null) return false;
+  const position = copy.confirmedFlushLsn;
   const consumed = maxLsn(lost.from, view.ledger?.slots.get(copy.name)?.consumedTo ?? 0n);
-  return copy.confirmedFlushLsn <= consumed && lossOf(copy) === null && undecodableBecause(view.ledger, copy) === null;
+  const skipsNothing = position <= consumed || wasReadOnPrimary(view, copy, position);
+  return skipsNothing && lossOf(copy) === null && undecodableBecause(view.ledger, copy) === null;
 }

@@ -134,7 +134,7 @@ function startServer(stage: Stage, step: Step): void {
   const member = hostOf(stage, step);
   if (!member.host.isDown) throw new Refusal('it is already running');
   if (member.host.faults.startFails) throw new Impossible('the server does not start');
-  stage.properties.chosen(member, 'agents');
+  if (member.host.server.role === 'primary') stage.properties.chosen(member, 'agents');
   member.host.start(null);
 }
 

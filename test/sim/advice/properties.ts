@@ -38,6 +38,8 @@ interface Choice {
   readonly member: LeadMember;
   readonly atMs: number;
   readonly reachable: readonly LeadMember[];
+  /** Those with at least its WAL. Positions do not show whether there is a commit between them, so more WAL comes before a slot. */
+  readonly asFar: readonly LeadMember[];
   readonly shown: readonly LeadMember[];
 }
 
@@ -49,6 +51,7 @@ export class Properties {
   #choice: Choice | null = null;
   readonly #shownSinceMs = new Map<LeadMember, number>();
   readonly #heardSinceMs = new Map<LeadMember, number>();
+  readonly #writers = new Set<LeadMember>();
   readonly #counted = new Set<string>();
 
   constructor(stage: Stage) {
@@ -89,7 +92,9 @@ export class Properties {
       !host.faults.refusesLogins &&
       !world.cluster.areApart(host.server, member.host.server);
     const reachable = world.members.filter((each) => this.#isReachable(each) || answers(each));
-    this.#choice = { member, atMs: world.time.nowMs(), reachable, shown: this.#shown() };
+    const reach = this.#reachOf(member.host.server);
+    const asFar = reachable.filter(({ host }) => this.#reachOf(host.server) >= reach);
+    this.#choice = { member, atMs: world.time.nowMs(), reachable, asFar, shown: this.#shown() };
   }
 
   /** A manager stops a running primary for a failover, unless that primary has no manager. */
@@ -97,11 +102,18 @@ export class Properties {
     this.chosen(candidate, 'agents');
     const { world } = this.#stage;
     const demoted = this.#shown().find((each) => each !== candidate && (world.ha === 'beside' || hasAgent(each)));
-    if (demoted?.host.faults.refusesLogins === false)
+    if (demoted?.host.faults.refusesLogins === false && !this.#regainsSlot(candidate, demoted))
       this.fail('needless outage', `the failover to ${candidate.name} demotes ${demoted.name}, which was shown to run`);
   }
 
+  /** Replacing a running primary is worth an outage if a consumer gets its slot back. */
+  #regainsSlot(candidate: LeadMember, primary: LeadMember): boolean {
+    const slots = [...this.#stage.world.slots.workload.consumers.keys()];
+    return slots.some((slot) => this.#flawOn(primary, slot) !== null && this.#flawOn(candidate, slot) === null);
+  }
+
   becameWritable(member: LeadMember): void {
+    this.#writers.add(member);
     const { branch } = member.host.server;
     const choice = this.#choice;
     const isChosen = choice?.member === member && this.#stage.world.time.nowMs() - choice.atMs < consequenceMs;
@@ -131,7 +143,7 @@ export class Properties {
       this.fail('lost slot', `the last usable copy of ${slot} is dropped on ${member.name}`);
   }
 
-  #judge({ member, reachable, shown }: Choice): void {
+  #judge({ member, reachable, asFar, shown }: Choice): void {
     const first = shown.find((each) => each !== member && runsAsPrimary(each));
     if (first !== undefined)
       this.fail('second primary', `${member.name} accepts writes beside ${first.name}, which was shown to run`);
@@ -141,7 +153,7 @@ export class Properties {
       if (lost > 0 || this.#commitsLacking(rival, member) > 0) this.count('commits');
       if (lost > 0) this.fail('lost commit', `${member.name} lacks ${lost} commits that ${rival.name} has`);
     }
-    const equals = rivals.filter((rival) => this.#commitsLacking(rival, member) === 0 && this.#isOnLine(rival));
+    const equals = rivals.filter((rival) => asFar.includes(rival) && this.#isOnLine(rival));
     for (const slot of this.#stage.world.slots.workload.consumers.keys()) {
       const flaw = this.#flawOn(member, slot);
       const keeper = equals.find((rival) => this.#flawOn(rival, slot) === null);
@@ -160,10 +172,16 @@ export class Properties {
       member === writer ||
       streamsFrom(world, member, writer) ||
       (runsAsStandby(member) && this.#commitsLacking(member, writer) === 0);
-    return world.members.filter(
-      (member) =>
-        this.#isReachable(member) && hasAll(member) && this.#isOnLine(member) && this.#flawOn(member, slot) === null,
-    );
+    // Only a former primary can know that the consumer has read beyond its last published position.
+    const published = this.#stage.keys().status?.value?.extras?.lost.get(slot)?.from ?? Infinity;
+    const isProvable = (member: LeadMember): boolean =>
+      this.#writers.has(member) || (member.host.server.logical(slot)?.confirmed ?? 0n) <= published;
+    return world.members
+      .filter(isProvable)
+      .filter(
+        (member) =>
+          this.#isReachable(member) && hasAll(member) && this.#isOnLine(member) && this.#flawOn(member, slot) === null,
+      );
   }
 
   #flawOn({ host: { server } }: LeadMember, slot: string): string | null {

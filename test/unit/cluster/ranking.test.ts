@@ -137,6 +137,27 @@ describe('without a primary, the furthest data is named', () => {
     expect(firstSteps(keys)[0]).toBe('startStandby gamma');
   });
 
+  test('and if that cannot start, the next furthest', () => {
+    const gamma = stopped({ role: 'standby', end: end + 1_024n });
+    const keys = keysOf({ alpha: stopped({ end: end + 2_048n }), beta: standby(), gamma });
+    expect(firstSteps(keys)).toEqual(['startPrimary alpha', 'startStandby gamma', 'promote beta']);
+  });
+
+  test('after the agent of a primary that has published more WAL has been started', () => {
+    const behind = standby({ receiveLsn: end - 2_048n, xlogLocation: end - 2_048n });
+    expect(firstSteps(keysOf({ beta: behind }))).toEqual(['startAgent alpha', 'promote beta']);
+    const look = aStandbyLook({ receivedLsn: end - 2_048n, replayedLsn: end - 2_048n });
+    expect(promotionCost(keysOf({ beta: behind }), 'beta', look, new Map()).better?.name).toBe('alpha');
+  });
+
+  test('or none, if the latest timeline is gone and a former primary has more than the standby', () => {
+    const status = aKey(aStatus({ extras: { ...aStatus().extras!, timeline: 2 } }));
+    const over = { status, leaderHistory: led(['alpha', 1], ['beta', 2]) };
+    const keys = keysOf({ alpha: stopped({ end: 0x9000n }), gamma: standby() }, over);
+    expect(firstSteps(keys)).toEqual([]);
+    expect(sayOutlook(assess(keys).outlook)).toContain('bring back beta, which alone has the latest timeline');
+  });
+
   test('after the agent of a standby that answers has been started', () => {
     const roster = aKey(new Map([['gamma', { connUrl: 'postgres://gamma.test', lastSeenWallMs: null }]]));
     expect(firstSteps(keysOf({ beta: hearing('standby', 'gamma') }, { roster }))).toEqual([
@@ -198,21 +219,36 @@ describe('beside a leader', () => {
     expect(fixFor(keys, 'gamma')).toEqual(['startStandby gamma']);
   });
 
+  test('a paused leader whose server is stopped is critical, until the resume starts it', () => {
+    const managed = (name: string, over: Partial<Member>): Member =>
+      aMember(name, { ...over, extras: { ...aMember(name).extras!, candidacy: { unfit: null } } });
+    const members = { beta: managed('alpha', { state: 'stopped' }), gamma: managed('gamma', {}) };
+    const keys = keysOf(members, { leader, config: aKey(leadConfig({}, { pause: true })) });
+    expect(assess(keys).health).toBe('critical');
+    expect(firstSteps(keys)).toEqual(['resume']);
+  });
+
   test('a standby that still follows a lost host is repointed', () => {
     const keys = keysOf({ beta, gamma: standby({ slots: ready }, { upstream: null }) }, { leader });
     expect(fixFor(keys, 'gamma')).toEqual(['repoint gamma', 'reloadServer gamma']);
   });
 
-  test('a lost slot is recovered from its last copy before it is recreated', () => {
+  const stepsForLostSlot = (code: 'last_copy' | 'not_on_primary', timeline: number): readonly string[] => {
     const lost = new Map([['orders', { from: 0x3000n, why: 'it was not on beta', atWallMs: 0 }]]);
     const status = aKey(aStatus({ slots: new Map(), extras: { ...aStatus().extras!, logical: new Map(), lost } }));
-    const stepsWith = (code: 'last_copy' | 'not_on_primary'): readonly string[] => {
-      const gamma = member('gamma', { timeline: 2, slots: verdicts({ kind: 'orphan', reason: { code } }) });
-      const { concerns } = assess(keysOf({ beta, gamma }, { leader, status }));
-      return named(concerns.find((concern) => concern.code === 'changes_lost')?.fix ?? null);
-    };
-    expect(stepsWith('last_copy').slice(0, 3)).toEqual(['stopPrimary beta', 'promote gamma', 'recreateSlot']);
-    expect(stepsWith('not_on_primary')[0]).toBe('recreateSlot');
+    const slots = verdicts({ kind: 'orphan', reason: { code } });
+    const gamma = member('gamma', { timeline, slots }, { upstream: timeline === 2 ? 'beta' : null });
+    const { concerns } = assess(keysOf({ beta, gamma }, { leader, status }));
+    return named(concerns.find((concern) => concern.code === 'changes_lost')?.fix ?? null);
+  };
+
+  test('a lost slot is recreated only if no standby has a usable copy', () => {
+    expect(stepsForLostSlot('last_copy', 2)).toEqual(['stopPrimary beta', 'promote gamma']);
+    expect(stepsForLostSlot('not_on_primary', 2)[0]).toBe('recreateSlot');
+  });
+
+  test('the primary is not stopped for a copy whose standby has not followed it', () => {
+    expect(stepsForLostSlot('last_copy', 1)).toEqual(['repoint gamma', 'reloadServer gamma']);
   });
 });
 
@@ -263,6 +299,13 @@ describe('promote', () => {
     const { losses, better } = costIn({ beta: standby({ lastSlots: missing }), gamma: standby() });
     expect(losses).toMatch(/^slot orders .* on beta/);
     expect(better).toBe('gamma');
+  });
+
+  test('names a member whose data is unknown', () => {
+    const roster = aKey(new Map([['gamma', { connUrl: 'postgres://gamma.test', lastSeenWallMs: null }]]));
+    const { losses, better } = promotionCost(keysOf({ beta: standby() }, { roster }), 'beta', look, new Map());
+    expect(losses).toEqual([expect.stringContaining('the data of gamma is unknown')]);
+    expect(better?.name).toBe('gamma');
   });
 
   test('finds a missing copy without its agent', () => {

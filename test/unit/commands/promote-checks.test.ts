@@ -52,11 +52,13 @@ test("an upstream's answer is a member's if its address or the agent shows that"
   expect(await askedWith(local, error)).toEqual({ gamma: 'error' });
 });
 
-test('a silent upstream runs if its WAL arrives, but not if the receiver only reports a stream', async () => {
+test('a silent upstream runs if its WAL arrives or its host accepts connections, but not if the receiver only reports a stream', async () => {
   const receiver = { ...aStandbyLook().receiver!, senderHost: '127.0.0.1', senderPort: 5433 };
   const at = (receivedLsn: bigint) => aStandbyLook({ receiver, settings, receivedLsn });
   expect(await askedWith(noKeys, { kind: 'none' }, at(0x5000n), at(0x6000n))).toEqual({ '127.0.0.1:5433': 'wal' });
   expect(await askedWith(noKeys, { kind: 'none' }, at(0x5000n), at(0x5000n))).toEqual({ '127.0.0.1:5433': 'none' });
+  expect(await askedWith(noKeys, { kind: 'mute' }, at(0x5000n))).toEqual({ '127.0.0.1:5433': 'wal' });
+  expect(await askedWith(noKeys, { kind: 'mute' })).toEqual({ '127.0.0.1:5433': 'mute' });
 });
 
 test('an upstream is the standby itself only with its port and one of its addresses', async () => {
