@@ -3,8 +3,6 @@ import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster.ts';
 import { isMostlyConfirmed } from '../domain/consumer.ts';
-import { hint } from '../domain/hints/hint.ts';
-import { formatLsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
 import { actionOf } from '../domain/runbook/entry.ts';
 import { heldReasonEntries } from '../domain/runbook/held-reasons.ts';

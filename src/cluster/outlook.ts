@@ -9,11 +9,11 @@ import { bidsMs, favouredSites, guardMs, isBefore, type Rival } from './election
 import { failsafeLeaderIn } from './failsafe-leader.ts';
 import { awaitedLeaderIn } from './former-leader.ts';
 import { requestIn } from './handover.ts';
-import { rankingIn } from './known-servers.ts';
-import { currentStatus, primariesIn, promotesItself, seesNoKeys } from './members.ts';
+import { rankingIn, serversIn } from './known-servers.ts';
+import { currentStatus, lastLeaderIn, primariesIn, promotesItself, seesNoKeys } from './members.ts';
 import { isBesidePatroni } from './patroni-election.ts';
-import { vacancyHint } from './ranking-words.ts';
-import { type Answer, bestStandby, runningPrimaryOf } from './ranking.ts';
+import { lackedBy, vacancyHint } from './ranking-words.ts';
+import { type Answer, bestStandby, type KnownServer, runningPrimaryOf } from './ranking.ts';
 import { managedHint } from './rescue-words.ts';
 import { type Rescue, rescueIn } from './rescue.ts';
 import { silentStandbysIn } from './silent-standbys.ts';
@@ -29,6 +29,10 @@ import { afterHostLossMsIn } from './witnesses.ts';
 export interface Vacancy {
   readonly answer: Answer;
   readonly hint: Advice;
+  /** The bytes of WAL that the chosen server lacks at least; null = unknown, or none is chosen. */
+  readonly lacks: bigint | null;
+  /** The members besides the last leader whose data is unknown; sorted. */
+  readonly unheard: readonly string[];
 }
 
 /** There is no primary with an agent, and an operator or another tool would have to promote a standby. */
@@ -71,6 +75,8 @@ export interface Outlook {
   /** The primary that continues in failsafe mode without the leader key. */
   readonly failsafeLeader?: string;
   readonly vacancy?: Vacancy;
+  /** Present while there is no leader, if Consul has a record of one. */
+  readonly lastLeader?: Pick<KnownServer, 'name' | 'state'>;
   /** Present while there is no primary and slotkeeper only observes. `slots` then has the standbys' last verdicts. */
   readonly promotion?: ManualPromotion;
   /** While nobody leads: why `successor` has not taken over in the usual time. `takesOverMs` is null then. */
@@ -105,10 +111,19 @@ export function withoutConsul(keys: ClusterKeys | null, writing: Writing | null)
 export const outlookOf = onceForEach((keys: ClusterKeys): Outlook => {
   const outlook = nextFailoverIn(keys);
   if (outlook.leader !== null || isBlind(outlook) || outlook.failsafeLeader !== undefined) return outlook;
-  if (outlook.promotes === 'slotkeeper') return withManagedVacancy(keys, outlook);
-  const ranking = rankingIn(keys);
-  return { ...outlook, vacancy: { answer: ranking.answer, hint: vacancyHint(keys, ranking) } };
+  const lastLeader = serversIn(keys).find(({ name }) => name === lastLeaderIn(keys));
+  const leaderless = lastLeader === undefined ? outlook : { ...outlook, lastLeader };
+  if (outlook.promotes === 'slotkeeper') return withManagedVacancy(keys, leaderless);
+  return { ...leaderless, vacancy: vacancyWith(keys, vacancyHint(keys, rankingIn(keys))) };
 });
+
+function vacancyWith(keys: ClusterKeys, hint: Advice): Vacancy {
+  const ranking = rankingIn(keys);
+  const { answer } = ranking;
+  const lacks = answer.kind === 'promote' ? lackedBy(keys, ranking, answer.server) : null;
+  const unheard = ranking.unheard.map(({ name }) => name).filter((name) => name !== lastLeaderIn(keys));
+  return { answer, hint, lacks, unheard };
+}
 
 /** An operator gets no advice while a member is about to take over. */
 function withManagedVacancy(keys: ClusterKeys, election: Outlook): Outlook {
@@ -123,7 +138,12 @@ function withManagedVacancy(keys: ClusterKeys, election: Outlook): Outlook {
   const hint = isPatient ? null : managedHint(keys);
   if (hint === null) return outlook;
   const rescue = rescueIn(keys);
-  return { ...outlook, isWritable: isRunning, vacancy: { answer, hint }, ...(rescue === null ? {} : { rescue }) };
+  return {
+    ...outlook,
+    isWritable: isRunning,
+    vacancy: vacancyWith(keys, hint),
+    ...(rescue === null ? {} : { rescue }),
+  };
 }
 
 function nextFailoverIn(keys: ClusterKeys): Outlook {

@@ -164,10 +164,15 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     await alpha.agent.stop();
     const told = await untilPrinted(
       'status',
-      /^Do not promote a standby: alpha is running as the primary without an agent\./,
+      /^The primary, alpha, is running without its agent\.[^]*alpha is running as the primary without an agent\./,
     );
     expect(told).toContain('Health: WARNING');
     expect(told).not.toContain('slotkeeper promote');
+    // An idle primary whose postmaster hangs neither answers nor sends WAL.
+    const pid = await postmaster('alpha');
+    signalProcess(pid, 'SIGSTOP');
+    const frozen = slotkeeper(member('beta'), 'promote').finally(() => signalProcess(pid, 'SIGCONT'));
+    await expect(frozen).rejects.toThrow('a standby streams from it');
     await setUpstream(`host=${host},${host} port=${beta.port},${port} user=nobody`);
     const refusal = 'alpha is running as the primary without an agent';
     await expect(slotkeeper(member('beta'), 'promote')).rejects.toThrow(refusal);
@@ -192,9 +197,9 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     await alpha.query('create table only_elsewhere as select generate_series(1, 1000)');
     await member('beta').server.untilReplayed(alpha);
     const ceiling = await lose('alpha');
-    const advice = await untilPrinted('status', /^There is no leader[^]*alpha: missing: .* last seen \d{4}-/);
+    const advice = await untilPrinted('status', /^The primary, alpha, is down[^]*alpha: missing: .* last seen \d{4}-/);
     expect(advice).toMatch(
-      /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1 as /,
+      /^There is no leader: (\w+) is the best .*; slot orders is ready there\..* `slotkeeper promote` on \1 as /m,
     );
     await untilPrinted('slots', /orders +\| logical +\| beta +\| ready /);
     await restartWithTarget('delta', 'FF/0');

@@ -14,6 +14,7 @@ import type { SlotVerdict } from '../../domain/slot.ts';
 import type { View } from '../../turn/view.ts';
 import { alertText, furtherConcerns, headlineOf } from './assessment-words.ts';
 import { assessmentOfView } from './outlook.ts';
+import { summaryOf } from './summary-words.ts';
 
 const statuses: Readonly<Record<ClusterHealth, CheckState['status']>> = {
   ok: 'passing',
@@ -57,7 +58,8 @@ export function wantedCheck(view: View, problems: readonly Problem[]): CheckStat
     all.filter((line) => !headline.includes(`${line}.`)),
     longestProblems,
   );
-  const heading = health === 'ok' ? [...lines, ...headline] : [...headline, ...lines];
+  const summary = summaryOf(assessment, 'Run `slotkeeper status` for the hint');
+  const heading = health === 'ok' ? [...lines, ...headline] : [...new Set([...summary, ...headline]), ...lines];
   // Without a leader a standby may have no verdicts, which does not mean that it has no slots.
   const verdicts = ownVerdictsIn(view.consul.keys, name, view.verdicts);
   const isSilentOnSlots = verdicts.length === 0 && outlook.leader === null;

@@ -1,7 +1,8 @@
-import { headlineOf, healthWord } from '../../agent/plan/assessment-words.ts';
+import { healthWord } from '../../agent/plan/assessment-words.ts';
 import { sayOutlook } from '../../agent/plan/outlook-words.ts';
 import { restartAdvice, sayRestart } from '../../agent/plan/restart-advice.ts';
 import { listed } from '../../base/listed.ts';
+import { summaryOf } from '../../agent/plan/summary-words.ts';
 import { printable } from '../../base/printable.ts';
 import { assess, concernsBesideOutlook } from '../../cluster/assessment.ts';
 import { type Outlook, withoutConsul } from '../../cluster/outlook.ts';
@@ -101,8 +102,12 @@ interface Status {
 export function statusLines({ keys, wrong, members }: Status, fitting: Fitting): readonly string[] {
   const { health, outlook } = assess(keys);
   const headline = sayOutlook(outlook);
+  const [worst] = assess(keys).concerns;
+  // Only an agent has the hint for a problem that it reports.
+  const reported = wrong.find(({ member, subject }) => member === worst?.member && subject === worst.subject);
+  const summary = summaryOf(assess(keys), undefined, reported?.fix);
   return [
-    ...headlineOf(assess(keys)).flatMap((line) => adviceLines('', line, fitting)),
+    ...[...summary, headline].flatMap((line) => adviceLines('', line, fitting)),
     `Health: ${paint(healthWord({ health }), healthColours[health], fitting)}`,
     ...foldedFindings(wrong).flatMap((finding) =>
       findingLines({ ...finding, fix: fixBelow(headline, finding.fix) }, fitting),

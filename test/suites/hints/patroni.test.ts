@@ -100,7 +100,7 @@ describe('hints beside Patroni', () => {
     const { advice } = await untilFinding(beta(), 'status');
     expect(advice).toContain('start the agent on alpha');
     const { stdout } = await outputOf(beta(), ['status']);
-    expect(stdout).toMatch(/^Do not promote a standby: alpha is running as the primary/);
+    expect(stdout).toMatch(/^The primary, alpha, is running without its agent/);
     expect(stdout).not.toContain('patronictl failover');
     await startBeside(cluster().sandbox, alpha());
     await untilCopyIsReady();

@@ -3,6 +3,7 @@ import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
 import { plan } from '../../../src/agent/plan/plan.ts';
 import { restartAdvice } from '../../../src/agent/plan/restart-advice.ts';
 import { wantedCheck } from '../../../src/agent/plan/service-check.ts';
+import { summaryOf } from '../../../src/agent/plan/summary-words.ts';
 import { assess, type ClusterHealth, healthCodes } from '../../../src/cluster/assessment.ts';
 import { subjectEntries } from '../../../src/cluster/concern.ts';
 import { isOnlyObserved } from '../../../src/cluster/handover-refusal.ts';
@@ -137,16 +138,13 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
     'there is no leader': 'There is no leader',
     'there is no standby': 'no standby can take over from alpha',
   }[name];
-  for (const text of [
-    statusLines({ keys, wrong: [], members: summary.members }, plain).join('\n'),
-    checkResult(keys).text,
-    summary.headline,
-    check.output,
-    textOf('outlook').replace(/<[^>]*>/, ''),
-  ]) {
-    const expected = beginning ?? problem ?? 'If the primary (alpha) died now';
+  const expected = beginning ?? problem ?? 'If the primary (alpha) died now';
+  for (const text of [checkResult(keys).text, summary.headline, textOf('outlook').replace(/<[^>]*>/, '')])
     expect(text.slice(0, expected.length)).toBe(expected);
-  }
+  const [first = expected] = summaryOf(assess(keys));
+  for (const text of [statusLines({ keys, wrong: [], members: summary.members }, plain).join('\n'), check.output])
+    expect(text.slice(0, first.length)).toBe(first);
+  expect(check.output).toContain(expected);
 
   const findings = (await examine(turn, new AbortController().signal)).filter(({ state }) => state !== 'ok');
   const subjectsOf = (all: readonly Pick<Finding, 'member' | 'subject'>[]) =>

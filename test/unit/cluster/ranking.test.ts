@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
+import { summaryOf } from '../../../src/agent/plan/summary-words.ts';
 import { assess } from '../../../src/cluster/assessment.ts';
 import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
 import { type Asked, rankingIn } from '../../../src/cluster/known-servers.ts';
@@ -9,6 +10,8 @@ import { decodeMember, encodeMember } from '../../../src/consul/codec/member.ts'
 import type { ClusterKeys, Member, MemberExtras } from '../../../src/domain/cluster.ts';
 import { type Advice, stepsOf, textOf } from '../../../src/domain/hints/hint.ts';
 import type { Tenure } from '../../../src/domain/records.ts';
+import { actionOf, type Entry } from '../../../src/domain/runbook/entry.ts';
+import { problemEntries } from '../../../src/domain/runbook/problems.ts';
 import type { Heard, StoppedData } from '../../../src/domain/server-evidence.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';
 import { aBid, aTerm, leadConfig } from '../../support/lead.ts';
@@ -318,6 +321,58 @@ describe('promote', () => {
     const beta = standby({}, { problems: ['consumer_not_admitted'] });
     expect(costIn({ beta })).toMatchObject({ losses: expect.stringContaining('not_admitted') as string, better: null });
     expect(costIn({ beta, gamma: standby() }).better).toBe('gamma');
+  });
+});
+
+describe('the first three lines', () => {
+  const behind = standby({ receiveLsn: end - 2_048n, xlogLocation: end - 2_048n, lastSlots: missing });
+
+  test.each<[string, Readonly<Record<string, Member>>, readonly string[]]>([
+    [
+      "the primary's host is lost",
+      { beta: standby() },
+      [
+        'The primary, alpha, is down or unreachable.',
+        'Promoting beta may lose the last commits, but no slot.',
+        "Make sure that no primary runs, then run `slotkeeper promote` on beta as the server's user.",
+      ],
+    ],
+    [
+      'the standby also lags and lacks the slot',
+      { beta: behind },
+      [
+        'The primary, alpha, is down or unreachable.',
+        'Promoting beta loses at least 2 kB of WAL, and endangers slot orders.',
+        'If possible, first run `systemctl start slotkeeper` on alpha as root; otherwise see below.',
+      ],
+    ],
+    [
+      'the primary is stopped',
+      { alpha: stopped(), beta: behind },
+      ['The primary, alpha, is down.', 'Clients cannot write. alpha has the best data.', 'Start PostgreSQL on alpha.'],
+    ],
+    [
+      'only its agent is stopped',
+      { beta: hearing('primary') },
+      [
+        'The primary, alpha, is running without its agent.',
+        "The standbys' copies of the slots do not advance. Promote no standby.",
+        'Run `systemctl start slotkeeper` on alpha as root.',
+      ],
+    ],
+  ])('say what happened, what it costs and what to run if %s', (_what, members, lines) => {
+    expect(summaryOf(assess(keysOf(members)))).toEqual(lines);
+  });
+
+  test('have names instead of codes and at most 50 words, whatever a member reports', () => {
+    const leader = aKey('alpha', { modifyIndex: 30, session: sessionOf('alpha') });
+    for (const [code, entry] of Object.entries<Entry>(problemEntries)) {
+      const keys = keysOf({ alpha: member('alpha', {}), beta: member('beta', {}, { problems: [code] }) }, { leader });
+      const lines = summaryOf(assess(keys), undefined, actionOf(entry, 'observe'));
+      expect(lines, code).toHaveLength(3);
+      expect(lines.join(' ').split(' ').length, code).toBeLessThanOrEqual(50);
+      expect(lines[0], code).not.toContain(`: ${code}`);
+    }
   });
 });
 

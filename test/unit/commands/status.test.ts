@@ -49,9 +49,13 @@ describe('status', () => {
     { member: null, subject: 'slot', state: 'warning', found: 'is not protected', fix: `\`${fix}\`` },
   ] as const;
 
-  test('begins with the worst problem and the sentence, then has all problems with their fixes, then members and slots', () => {
-    const [worst, ...lines] = statusLines({ keys, wrong, members }, { columns: null, colour: false });
+  test('begins with the summary and the sentence, then has all problems with their fixes, then members and slots', () => {
+    const [worst, cost, action, ...lines] = statusLines({ keys, wrong, members }, { columns: null, colour: false });
     expect(worst).toBe('orders might miss changes in a failover to beta: it | waits.');
+    expect([cost, action]).toEqual([
+      'A failover to beta would endanger slot orders.',
+      'The hint below says what to do.',
+    ]);
     expect(lines[0]).toMatch(/^If the primary \(alpha\) died now: beta takes over/);
     expect(lines[1]).toBe('Health: WARNING');
     expect(lines[2]).toMatch(/^! beta: server: long long/);
