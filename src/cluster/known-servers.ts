@@ -56,9 +56,24 @@ export function serversIn(keys: ClusterKeys, asked: Asked | null = null): readon
     const unknown = unknownServer(name, members.has(name));
     const key = keys.members.get(name);
     const member = key?.session == null ? null : key.value;
+    if (asked === null && isPromotedUnreported(keys, name)) return [withHeard(unknown, 'wal')];
     const reported = member === null ? withHeard(unknown, heard.get(name)) : asReported(keys, unknown, member);
     const server = asked === null ? reported : withAnswer(keys, reported ?? unknown, asked.get(name));
     return server === null ? [] : [server];
+  });
+}
+
+/**
+ * The key of a killed agent stays until its session ends. It is outdated if it shows a standby without a stream, from which
+ * another standby receives a later timeline.
+ */
+function isPromotedUnreported(keys: ClusterKeys, name: string): boolean {
+  const { role, timeline = null, replicationState } = keys.members.get(name)?.value ?? {};
+  if (leaderName(keys) !== null || role !== 'replica' || timeline === null) return false;
+  if (replicationState === 'streaming' || configIn(keys)?.lead.standbyCluster != null) return false;
+  return [...keys.members.values()].some(({ session, value }) => {
+    const isStreaming = session !== null && value?.replicationState === 'streaming';
+    return isStreaming && value.extras?.upstream === name && (value.timeline ?? 0) > timeline;
   });
 }
 
@@ -210,8 +225,14 @@ function asStandby(keys: ClusterKeys, server: KnownServer, member: Member): Know
     end: endAt(member.timeline, position),
     isSuperseded: problems.includes('diverged') || problems.includes('system_identifier'),
     obstacle: unfit === null ? null : sentenceOf(unfit),
-    slotRisk: atRisk.size,
+    slotRisk: atRisk.size - unverifiedCopies(keys, member) / 2,
   };
+}
+
+/** A copy without a verdict may work, so it is a smaller risk than no copy. */
+function unverifiedCopies(keys: ClusterKeys, { extras }: Member): number {
+  if (extras?.absentSlots === undefined || leaderName(keys) !== null) return 0;
+  return Math.max(0, slotsToKeep(keys.status?.value).length - extras.absentSlots);
 }
 
 /** A server that no agent starts. Without a reading of its data, only a primary's last positions are worth a start. */

@@ -95,6 +95,8 @@ export interface Outlook {
   readonly slots: readonly SlotOutlook[];
   /** The primary's slots that the configuration leaves unprotected on purpose; sorted. They are not in `slots`. */
   readonly excluded: readonly string[];
+  /** Whether the primary has lost a slot. That is not in `slots`. */
+  readonly hasLostSlots: boolean;
   /** Why nothing can be said of the slots; null = all are known. */
   readonly slotsUnknown: Reason | null;
   readonly standbys: readonly StandbyOutlook[];
@@ -252,6 +254,7 @@ function nobody(keys: ClusterKeys | null, reason: Reason | null): Outlook {
     isStandbyCluster: (configIn(keys)?.lead.standbyCluster ?? null) !== null,
     silent: keys === null ? [] : [...silentStandbysIn(keys).keys()].sort(),
     excluded: keys === null ? [] : excludedSlotsIn(keys),
+    hasLostSlots: (keys?.status?.value?.extras?.lost.size ?? 0) > 0,
     split: keys === null ? null : splitIn(keys),
     isWritable: keys === null || !promotesItself(keys) || leaderName(keys) !== null || primariesIn(keys).length > 0,
     promotes: keys !== null && promotesItself(keys) ? 'slotkeeper' : 'others',

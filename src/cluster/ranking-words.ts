@@ -72,6 +72,10 @@ function useHint(keys: ClusterKeys, ranking: Ranking, server: KnownServer): Hint
   // The risk of the promotion covers the primary that is gone.
   const unheard = ranking.unheard.filter(({ name, state }) => name !== lastLeaderIn(keys) || state === 'running');
   if (server.state !== 'stopped') {
+    const starting = unheard.find(
+      ({ name, hasAgent }) => hasAgent && keys.members.get(name)?.value?.state === 'starting',
+    );
+    if (starting !== undefined) return startingHint(starting);
     const further = furtherLeader(keys, ranking, server);
     const first = further === null ? [] : [furtherLeaderHint(further)];
     return joined([...first, ...unheardHints(unheard), promotionHint(keys, ranking, server)], '; ');
@@ -85,6 +89,10 @@ function useHint(keys: ClusterKeys, ranking: Ranking, server: KnownServer): Hint
     .slice(ranking.order.indexOf(server) + 1)
     .find(({ obstacle, role }) => obstacle === null && role === 'standby');
   return next === undefined ? start : hint`${start}. Only if it cannot start: ${useHint(keys, ranking, next)}`;
+}
+
+function startingHint({ name }: KnownServer): Hint {
+  return hint`wait until PostgreSQL on ${inProse(name)} has started, because it may have more commits. If it does not, stop it, so that its agent can read its WAL`;
 }
 
 /** The last leader, if its agent is gone, and it has published more WAL than this standby has; otherwise null. */

@@ -126,6 +126,7 @@ function slotsIn({
   unreadySlots,
   promotion,
   excluded,
+  hasLostSlots,
 }: Outlook): readonly string[] {
   if (unreadySlots !== null)
     return [unreadySlots === 0 ? 'every slot is ready there' : `${unreadySlots} of its slots are not ready`];
@@ -136,6 +137,7 @@ function slotsIn({
   const slots = standbys.find(({ member }) => member === successor)?.slots ?? worst;
   const isBetter = slots.filter(isHarmless).length > worst.filter(isHarmless).length;
   const where = isBetter ? ` on ${successor}` : '';
+  if (slots.length === 0 && hasLostSlots) return ['the primary has no protected slot left'];
   if (slots.length === 0) return [excluded.length === 0 ? 'there are no logical slots' : 'no slot is protected'];
   const safe = slots.filter(isHarmless).map(({ slot }) => slot);
   const count = safe.length;

@@ -30,7 +30,7 @@ import { formerPrimaryReport } from '../../slots/plan/unverified.ts';
 import { planWindowChecks } from '../../slots/plan/window-gaps.ts';
 import { needsFeedback } from '../../slots/view/feedback.ts';
 import { withFinalPositions } from '../../slots/view/final-positions.ts';
-import { lastVerdicts } from '../../slots/view/last-verdicts.ts';
+import { absentSlots, lastVerdicts } from '../../slots/view/last-verdicts.ts';
 import { nativeWantsSnapshot } from '../../slots/view/native.ts';
 import { closedBecause } from '../../slots/view/positions.ts';
 import { readyTableSyncs } from '../../slots/view/table-syncs.ts';
@@ -65,6 +65,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const vote = ownVote(view);
   const { witness } = view.memory.lead.lease;
   const last = lastVerdicts(view);
+  const absent = absentSlots(view);
   const silent = silentStandbys(view.memory.lead.replies);
   const lagging = laggingStandbys(view.memory.lead.replies);
   const consumers = publishedConsumers(view);
@@ -126,6 +127,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(progress === null ? {} : { progress }),
       ...(heard.size === 0 ? {} : { heard }),
       ...(stoppedData === undefined ? {} : { stoppedData }),
+      ...(absent === null ? {} : { absentSlots: absent }),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },

@@ -2,6 +2,7 @@ import type { MemberExtras } from '../../domain/cluster.ts';
 import { type Heard, heardKinds, type StoppedData } from '../../domain/server-evidence.ts';
 import {
   type Complain,
+  countField,
   describe,
   type JsonObject,
   lsnField,
@@ -12,9 +13,9 @@ import {
 } from './reading.ts';
 import { mapToJson, optionalLsnToJson, withoutNulls } from './writing.ts';
 
-type Evidence = Pick<MemberExtras, 'heard' | 'stoppedData'>;
+type Evidence = Pick<MemberExtras, 'heard' | 'stoppedData' | 'absentSlots'>;
 
-/** `heard` and `stopped_data` in slotkeeper's part of a member key. */
+/** `heard`, `stopped_data` and `absent_slots` in slotkeeper's part of a member key. */
 export function readEvidence(extras: JsonObject, complain: Complain): Evidence {
   const heard = readMap(objectField(extras, 'heard', complain, 'slotkeeper'), 'slotkeeper.heard', (value, _, place) => {
     const kind: Heard | undefined = heardKinds.find((each) => each === value);
@@ -22,7 +23,12 @@ export function readEvidence(extras: JsonObject, complain: Complain): Evidence {
     return kind ?? null;
   });
   const stoppedData = readStoppedData(objectField(extras, 'stopped_data', complain, 'slotkeeper'), complain);
-  return { ...(heard.size === 0 ? {} : { heard }), ...(stoppedData === null ? {} : { stoppedData }) };
+  const absentSlots = countField(extras, 'absent_slots', [0, Number.MAX_SAFE_INTEGER], complain, 'slotkeeper');
+  return {
+    ...(heard.size === 0 ? {} : { heard }),
+    ...(stoppedData === null ? {} : { stoppedData }),
+    ...(absentSlots === null ? {} : { absentSlots }),
+  };
 }
 
 function readStoppedData(object: JsonObject | null, complain: Complain): StoppedData | null {
@@ -41,10 +47,11 @@ function readStoppedData(object: JsonObject | null, complain: Complain): Stopped
   };
 }
 
-export function evidenceToJson({ heard, stoppedData }: Evidence): JsonObject {
+export function evidenceToJson({ heard, stoppedData, absentSlots }: Evidence): JsonObject {
   return withoutNulls({
     heard: heard === undefined ? null : mapToJson(heard, (kind) => kind),
     stopped_data: stoppedData === undefined ? null : stoppedDataToJson(stoppedData),
+    absent_slots: absentSlots ?? null,
   });
 }
 

@@ -1,3 +1,5 @@
+import { slotsToKeep } from '../../cluster/slot-risk.ts';
+import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type SlotVerdict } from '../../domain/slot.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { findSlot, followedSlots, freshLook } from '../../turn/select.ts';
@@ -12,10 +14,24 @@ export function lastVerdicts(view: View): readonly SlotVerdict[] | null {
   const look = freshLook(view.local);
   if (mandateOf(view.self).promotes || followedSlots(view) !== null) return null;
   if (look?.role !== 'standby' || asStandby?.timeline !== look.timeline || asStandby.verdicts.length === 0) return null;
-  return asStandby.verdicts.filter(({ slot, type, verdict }) => {
-    const copy = findSlot(look, slot);
-    return (
-      type === 'logical' && (verdict.kind !== 'ready' || (copy?.type === 'logical' && invalidationOf(copy) === null))
-    );
-  });
+  return asStandby.verdicts.filter(
+    ({ slot, type, verdict }) => type === 'logical' && (verdict.kind !== 'ready' || hasValidCopy(look, slot)),
+  );
+}
+
+/**
+ * An agent that has started without a leader has no verdicts. It can still tell of how many slots its standby has no copy.
+ * Null = it has verdicts, or does not know.
+ */
+export function absentSlots(view: View): number | null {
+  const look = freshLook(view.local);
+  if (mandateOf(view.self).promotes || followedSlots(view) !== null || look?.role !== 'standby') return null;
+  const wanted = slotsToKeep(view.consul.keys?.status?.value);
+  if (wanted.length === 0 || lastVerdicts(view) !== null) return null;
+  return wanted.filter((slot) => !hasValidCopy(look, slot)).length;
+}
+
+function hasValidCopy(look: ServerLook, slot: string): boolean {
+  const copy = findSlot(look, slot);
+  return copy?.type === 'logical' && invalidationOf(copy) === null;
 }

@@ -69,6 +69,12 @@ describe('a primary that is shown to run is kept', () => {
     expect(assess(keys).concerns.flatMap(({ fix }) => named(fix))).not.toContain('promote beta');
   });
 
+  test('by a later timeline that a standby receives from it, while its own key still shows a standby', () => {
+    const follower = (timeline: number) => standby({ replicationState: 'streaming', timeline }, { upstream: 'gamma' });
+    expect(answerIn(keysOf({ beta: follower(2), gamma: standby({ timeline: 1 }) }))).toBe('keep gamma');
+    expect(answerIn(keysOf({ beta: follower(1), gamma: standby({ timeline: 1 }) }))).toBe('promote beta');
+  });
+
   test('by a stream, until the agent has asked the sender', () => {
     expect(answerIn(keysOf({ beta: standby({ replicationState: 'streaming' }) }))).toBe('keep alpha');
     expect(answerIn(keysOf({ beta: hearing('none') }))).toBe('promote beta');
@@ -378,6 +384,26 @@ describe('the first three lines', () => {
 
 test('a member key carries what was heard, and the stopped data', () => {
   const complain = (): never => expect.fail('the key is readable');
-  for (const one of [hearing('wal'), stopped(), stopped({ role: null, timeline: null, end: null })])
+  for (const one of [
+    hearing('wal'),
+    standby({}, { absentSlots: 0 }),
+    stopped(),
+    stopped({ role: null, timeline: null, end: null }),
+  ])
     expect(decodeMember(encodeMember(one), complain)?.extras).toEqual(one.extras);
+});
+
+describe('a standby that cannot report everything', () => {
+  test('is awaited while it starts', () => {
+    const keys = keysOf({ beta: standby(), gamma: standby({ state: 'starting' }) });
+    expect(textOf(assess(keys).concerns[0]!.fix!)).toMatch(/^wait until PostgreSQL on gamma has started/);
+    expect(firstSteps(keys)).toEqual([]);
+  });
+
+  test('is preferred for its copies, also if its agent has no verdicts on them', () => {
+    const restarted = (absentSlots: number): Member =>
+      member('beta', { replicationState: null, slots: new Map() }, { absentSlots });
+    expect(answerIn(keysOf({ beta: restarted(1), gamma: restarted(0) }))).toBe('promote gamma');
+    expect(answerIn(keysOf({ beta: standby(), gamma: restarted(0) }))).toBe('promote beta');
+  });
 });
