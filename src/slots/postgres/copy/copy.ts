@@ -59,6 +59,7 @@ import {
   writeIntent,
   writeStartEnvironment,
 } from './copy-staging.ts';
+import { notStoppedBecause } from './unattended-restart.ts';
 
 /** What the steps of a copy need to know about this server. */
 export interface CopyPlace {
@@ -138,8 +139,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
         await pinSettings(directory, 'copy', work.pinned);
         // After the pins, because they are part of the configuration that the start will read.
         const obstacle = await place.control.obstacle(environment, signal ?? new AbortController().signal);
-        if (obstacle !== null)
-          throw new Error(`the standby was not stopped, because it would fail to start: ${obstacle}`);
+        if (obstacle !== null) throw new Error(notStoppedBecause(obstacle));
         if (!(await isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0)))
           throw new Error('the server is no longer a standby');
         progress.stoppedAtMs = place.clock.monotonicMs();

@@ -58,5 +58,9 @@ export async function checkUnattendedRestart(
 }
 
 function refuse(why: string): never {
-  throw new ServerError(`the standby was not stopped, because it would fail to start: ${why}`, 'other', null);
+  throw new ServerError(notStoppedBecause(why), 'other', null);
+}
+
+export function notStoppedBecause(obstacle: string): string {
+  return `the standby was not stopped, because it would fail to start: ${obstacle}; correct that, and the agent tries again`;
 }
