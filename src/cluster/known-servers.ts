@@ -225,14 +225,14 @@ function asStandby(keys: ClusterKeys, server: KnownServer, member: Member): Know
     end: endAt(member.timeline, position),
     isSuperseded: problems.includes('diverged') || problems.includes('system_identifier'),
     obstacle: unfit === null ? null : sentenceOf(unfit),
-    slotRisk: atRisk.size - unverifiedCopies(keys, member) / 2,
+    slotRisk: riskOf(keys, member, atRisk.size),
   };
 }
 
-/** A copy without a verdict may work, so it is a smaller risk than no copy. */
-function unverifiedCopies(keys: ClusterKeys, { extras }: Member): number {
-  if (extras?.absentSlots === undefined || leaderName(keys) !== null) return 0;
-  return Math.max(0, slotsToKeep(keys.status?.value).length - extras.absentSlots);
+/** A copy that is not ready may work, so it counts half as much as no copy. */
+function riskOf(keys: ClusterKeys, { extras }: Member, slotsAtRisk: number): number {
+  const absent = leaderName(keys) === null ? extras?.absentSlots : undefined;
+  return absent === undefined ? slotsAtRisk : (slotsAtRisk + absent) / 2;
 }
 
 /** A server that no agent starts. Without a reading of its data, only a primary's last positions are worth a start. */

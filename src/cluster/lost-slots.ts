@@ -13,6 +13,7 @@ import { rankingIn } from './known-servers.ts';
 import { lastCopiesOf } from './last-copies.ts';
 import { promotesItself } from './members.ts';
 import { isBesidePatroni, patroniNameOf } from './patroni-election.ts';
+import { promotedIn } from './split.ts';
 import { everything, positionInFailover } from './standby-position.ts';
 import { isSyncStandby } from './sync.ts';
 import { repointHint } from './way-back.ts';
@@ -37,6 +38,8 @@ function bestHolderOf(keys: ClusterKeys, slot: string): string | null {
 /** Recreating the slot replaces every copy. Without a leader the standbys may not report theirs, and nothing can be recreated. */
 function withoutCopyHint(keys: ClusterKeys, slot: string): Advice {
   if (leaderName(keys) === null) return 'first restore the primary';
+  const promoted = promotedIn(keys);
+  if (promoted !== null) return `wait until ${inProse(promoted)} is the leader`;
   const { order, unheard } = rankingIn(keys);
   const silent = new Set([...unheard, ...order].filter(({ state }) => state !== 'running').map(({ name }) => name));
   if (silent.size === 0) return afterLoss(slot);

@@ -28,11 +28,16 @@ export function stoppedServerHint(keys: ClusterKeys, name: string): Advice | nul
   return vacancyHint(keys, ranking);
 }
 
-function besidePrimary(keys: ClusterKeys, { name }: KnownServer, primary: KnownServer): Advice {
+function besidePrimary(keys: ClusterKeys, { name, timeline }: KnownServer, primary: KnownServer): Advice {
   const warning = `do not start it as it is, because ${inProse(runsText(primary))}`;
   if (primary.name !== leaderName(keys)) return hint`${warning}; ${keepHint(keys, primary)}`;
-  if (isBesidePatroni(keys)) return step.startPatroni(name);
-  return hint`${warning}; copy its data directory if ${inProse(primary.name)} may lack some of its writes, and ${step.rejoin(name)}`;
+  const other = inProse(primary.name);
+  const rejoin = isBesidePatroni(keys) ? step.startPatroni(name) : step.rejoin(name);
+  // It was promoted after the leader, so a rejoin discards all that it has written.
+  if (timeline !== null && primary.timeline !== null && timeline > primary.timeline)
+    return hint`decide first which data to keep (timeline ${String(timeline)} here, ${String(primary.timeline)} on ${other}), and do not start this server while ${other} runs. To keep ${other}, copy this data directory, and ${rejoin}. To keep this server, first stop PostgreSQL on ${other}`;
+  if (isBesidePatroni(keys)) return rejoin;
+  return hint`${warning}; copy its data directory if ${other} may lack some of its writes, and ${rejoin}`;
 }
 
 /** Null = nothing shows that this standby still follows a former primary. */

@@ -236,7 +236,7 @@ export interface MemberExtras {
   readonly heard?: ReadonlyMap<string, Heard>;
   /** Without `ha: manage`: the data of its stopped server; absent = the server runs, or its data was not read. */
   readonly stoppedData?: StoppedData;
-  /** While there is no leader, if it has no last verdicts: of how many of the last leader's slots it has no valid copy. */
+  /** While there is no leader: of how many of the last leader's slots it has no valid copy. */
   readonly absentSlots?: number;
   readonly problems: readonly string[];
 }

@@ -108,7 +108,7 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot }, failover_slots: {} });
     await untilTexts('both slots survive');
     await cluster().configure({ ...settings, slots: { orders: slot } });
-    await untilTexts(/^\w+: slot_retiring.*\nIf the primary/);
+    await untilTexts(/^\w+: slot_retiring.*\nIf the primary/m);
     expect([await routed('primary'), await routed('replica')]).toEqual([['test/alpha'], ['test/beta', 'test/gamma']]);
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot } });
     await untilChecks(all, 'passing', 'both slots survive');

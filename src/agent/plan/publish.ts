@@ -6,7 +6,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { PendingRestart } from '../../domain/managed.ts';
 import { asTold, sentenceOf } from '../../domain/reason.ts';
 import { furthestOf, receivesSince, replicationStateOf } from '../../domain/server.ts';
-import type { SlotVerdict } from '../../domain/slot.ts';
+import { isOnLastCopy, type SlotVerdict } from '../../domain/slot.ts';
 import { detailsEveryMs } from '../../domain/status-pace.ts';
 import { formatVersions } from '../../domain/stored-format.ts';
 import { patroniFormatVersion } from '../../domain/version.ts';
@@ -235,9 +235,11 @@ function logicalPositions(member: Member): unknown {
 const haveSameGist = onceForEachPair(
   (before: Member['slots'], now: Member['slots']): boolean =>
     before.size === now.size &&
-    [...now.values()].every(({ slot, verdict, drill }) => {
-      const was = before.get(slot);
-      return was?.verdict.kind === verdict.kind && was.drill?.atWallMs === drill?.atWallMs;
+    [...now.values()].every((is) => {
+      const was = before.get(is.slot);
+      if (was?.verdict.kind !== is.verdict.kind) return false;
+      // Until a last copy is published, the advice is to recreate the slot, which replaces that copy.
+      return was.drill?.atWallMs === is.drill?.atWallMs && isOnLastCopy(was) === isOnLastCopy(is);
     }),
 );
 

@@ -20,15 +20,14 @@ export function lastVerdicts(view: View): readonly SlotVerdict[] | null {
 }
 
 /**
- * An agent that has started without a leader has no verdicts. It can still tell of how many slots its standby has no copy.
- * Null = it has verdicts, or does not know.
+ * Without a leader: of how many slots this standby has no copy. It knows that also if it cannot verify its copies, as after a
+ * restart of the agent. Null = unknown.
  */
 export function absentSlots(view: View): number | null {
   const look = freshLook(view.local);
   if (mandateOf(view.self).promotes || followedSlots(view) !== null || look?.role !== 'standby') return null;
   const wanted = slotsToKeep(view.consul.keys?.status?.value);
-  if (wanted.length === 0 || lastVerdicts(view) !== null) return null;
-  return wanted.filter((slot) => !hasValidCopy(look, slot)).length;
+  return wanted.length === 0 ? null : wanted.filter((slot) => !hasValidCopy(look, slot)).length;
 }
 
 function hasValidCopy(look: ServerLook, slot: string): boolean {

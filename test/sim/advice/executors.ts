@@ -2,6 +2,7 @@
 
 import { configIn } from '../../../src/cluster/config.ts';
 import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
+import { promotionCost } from '../../../src/cluster/promotion-cost.ts';
 import { rosterWithout } from '../../../src/commands/members/forget-member.ts';
 import { lossesUpTo } from '../../../src/commands/slots/acknowledge-loss.ts';
 import { recreationOf } from '../../../src/commands/slots/recreate-slot.ts';
@@ -16,6 +17,7 @@ import type { LeadMember } from '../lead/lead-world.ts';
 import { failoverRequestOf } from '../lead/operator.ts';
 import { othersThan } from '../lead/scene-moves.ts';
 import { hasAgent, promote, rebuild, rejoin, runsAsPrimary, runsAsStandby, streamsFrom } from './by-hand.ts';
+import { answerTo } from './sim-evidence.ts';
 import type { Stage } from './stage.ts';
 
 /** The step has changed nothing, and the operator sees why. */
@@ -42,6 +44,7 @@ export const executors: Readonly<Partial<Record<StepName, Executor>>> = {
   promote: (stage, step) => {
     const member = hostOf(stage, step);
     refusePromotion(stage, member);
+    declineForBetterStandby(stage, member);
     stage.properties.chosen(member, 'agents and servers');
     promote(stage.world, member);
   },
@@ -166,6 +169,18 @@ function refusePromotion(stage: Stage, member: LeadMember): void {
     const answersWithError = faults.refusesLogins || server.state === 'starting';
     if (answersWithError && !hasAgent(other)) throw new Refusal(`${other.name} runs, and may be a primary`);
   }
+}
+
+/** At a terminal, `promote` asks the other servers, whose keys may be outdated, and names a better standby before it asks. */
+function declineForBetterStandby(stage: Stage, member: LeadMember): void {
+  const { world } = stage;
+  const look = member.agent?.turn?.view.local.look;
+  if (look == null) return;
+  const answers = othersThan(world, member).map(
+    ({ name, host }) => [name, answerTo(world.cluster, member.host, host)] as const,
+  );
+  const { better } = promotionCost(stage.keys(), member.name, look, new Map(answers));
+  if (better?.state === 'running') throw new Refusal(`${better.name} is the better choice`);
 }
 
 function request(stage: Stage, wanted: FailoverRequest): void {

@@ -72,7 +72,7 @@ export class Properties {
   observe(): void {
     const { world } = this.#stage;
     for (const member of world.members) {
-      if (!this.#holdsKey(member)) this.#heardSinceMs.delete(member);
+      if (!this.#holdsKey(member) || member.host.faults.startFails) this.#heardSinceMs.delete(member);
       else if (!this.#heardSinceMs.has(member)) this.#heardSinceMs.set(member, world.time.nowMs());
       const isSeen = (other: LeadMember): boolean =>
         this.#holdsKey(other) &&

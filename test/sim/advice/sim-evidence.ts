@@ -17,10 +17,8 @@ export function simEvidence({ time, cluster }: LeadWorld, { host, process }: Lea
     });
   return {
     askServer: (address) => {
-      const other = cluster.hosts.get(address.host);
-      if (other === undefined || other.isDown || cluster.areApart(host.server, other.server))
-        return after(silenceMs, { kind: 'none' });
-      return after(answerMs, answerOf(other));
+      const answer = answerTo(cluster, host, cluster.hosts.get(address.host));
+      return after(answer.kind === 'none' ? silenceMs : answerMs, answer);
     },
     stoppedData: () => {
       const { server, systemIdentifier, directory } = host;
@@ -34,7 +32,9 @@ export function simEvidence({ time, cluster }: LeadWorld, { host, process }: Lea
   };
 }
 
-function answerOf({ server, faults, isClosing, systemIdentifier }: Host): ServerAnswer {
+export function answerTo(cluster: LeadWorld['cluster'], asker: Host, other: Host | undefined): ServerAnswer {
+  if (other === undefined || other.isDown || cluster.areApart(asker.server, other.server)) return { kind: 'none' };
+  const { server, faults, isClosing, systemIdentifier } = other;
   if (server.state !== 'up' || isClosing || faults.refusesLogins) return { kind: 'error' };
   if (server.role === 'primary') return { kind: 'primary', systemIdentifier };
   return { kind: 'standby', systemIdentifier, position: server.received };

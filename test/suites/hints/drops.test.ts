@@ -95,9 +95,10 @@ describe('hints that drop a slot or end a transaction, with ha: observe', () => 
     });
   });
 
-  test('a lost slot is recreated', async () => {
+  test('a lost slot of which no copy is left is recreated', async () => {
     await eventually(() => alpha().server.query(`select pg_drop_replication_slot('mistyped')`), { what: 'the drop' });
     await untilLost(cluster(), 'mistyped');
+    await eventually(() => beta().server.query(`select pg_drop_replication_slot('mistyped')`), { what: 'the drop' });
     await followHint(cluster(), {
       steps: ['recreateSlot'],
       at: 'beta',

@@ -404,6 +404,8 @@ describe('a standby that cannot report everything', () => {
     const restarted = (absentSlots: number): Member =>
       member('beta', { replicationState: null, slots: new Map() }, { absentSlots });
     expect(answerIn(keysOf({ beta: restarted(1), gamma: restarted(0) }))).toBe('promote gamma');
-    expect(answerIn(keysOf({ beta: standby(), gamma: restarted(0) }))).toBe('promote beta');
+    expect(answerIn(keysOf({ beta: restarted(0), gamma: standby({}, { absentSlots: 0 }) }))).toBe('promote gamma');
+    const unready = (absentSlots: number): Member => standby({ lastSlots: missing }, { absentSlots });
+    expect(answerIn(keysOf({ beta: unready(1), gamma: unready(0) }))).toBe('promote gamma');
   });
 });

@@ -138,9 +138,17 @@ describe('this server', () => {
     expect(about(findings, 'wal_level')).toBeUndefined();
   });
 
-  it.each([1, 2, null])("that has a primary's data of timeline %s is never started beside the leader", async (own) => {
+  it.each([1, null])("that has a primary's data of timeline %s is never started beside the leader", async (own) => {
     const { fix = null } = about(await findingsWhenStopped('primary', own), 'server') ?? {};
     expect(textOf(fix)).toMatch(/^do not start it as it is, because alpha is running.*copy its data directory/);
+    expect(stepsOf(fix).map(({ name }) => name)).toEqual(['rejoin']);
+  });
+
+  it('that was promoted after the leader is neither started nor given up without a decision', async () => {
+    const { fix = null } = about(await findingsWhenStopped('primary', 2), 'server') ?? {};
+    expect(textOf(fix)).toMatch(
+      /^decide first.*timeline 2 here, 1 on alpha.*do not start this server while alpha runs/,
+    );
     expect(stepsOf(fix).map(({ name }) => name)).toEqual(['rejoin']);
   });
 
