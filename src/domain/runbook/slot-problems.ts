@@ -243,6 +243,10 @@ export const slotProblems = {
         (site, slot: string = '<slot>', isDeclared: boolean = false) =>
           hint`if nothing needs it, ${isDeclared ? 'remove its declaration and ' : ''}${dropSlot(site, slot)}`,
       ],
+      lastCopy: [
+        'For the last copy of a lost slot',
+        'keep it, and follow the hint for the lost slot in `slotkeeper status`; recreating the slot replaces this copy',
+      ],
       tableSync: [
         'For a table synchronization slot on the primary',
         (_, slot: string = '<slot>', query: string = 'the query in the hint') =>

@@ -46,7 +46,10 @@ export function leftBehindProblems(view: View, look: ServerLook): readonly Probl
         subject: slot.name,
         severity: 'warning',
         what: `the unused ${slot.type} slot ${slot.name} ${retained}: ${why}`,
-        fix: hints.slot_left_behind.unused(siteOf(view), slot.name, isDeclared),
+        fix:
+          slot.type === 'logical' && isLastCopy(view, slot)
+            ? hints.slot_left_behind.lastCopy
+            : hints.slot_left_behind.unused(siteOf(view), slot.name, isDeclared),
       },
     ];
   });
