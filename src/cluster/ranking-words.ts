@@ -11,7 +11,9 @@ import { type Reason, sentenceOf } from '../domain/reason.ts';
 import { isPausedIn } from './config.ts';
 import { lastLeaderIn } from './members.ts';
 import { isBesidePatroni, lagInElection, patroniNameOf, patroniRefuses } from './patroni-election.ts';
-import type { KnownServer, Ranking } from './ranking.ts';
+import { type KnownServer, type Ranking, supersededBetterThan } from './ranking.ts';
+
+const earlier = 'To keep an earlier timeline, run `slotkeeper explain older_timeline`';
 
 /** What shows that this server runs, as a clause. */
 export function runsText({ name, role, shownBy, hasAgent }: KnownServer): string {
@@ -88,7 +90,14 @@ function useHint(keys: ClusterKeys, ranking: Ranking, server: KnownServer): Hint
   const next = ranking.order
     .slice(ranking.order.indexOf(server) + 1)
     .find(({ obstacle, role }) => obstacle === null && role === 'standby');
-  return next === undefined ? start : hint`${start}. Only if it cannot start: ${useHint(keys, ranking, next)}`;
+  if (next === undefined) return start;
+  const better = supersededBetterThan(next, ranking.order);
+  const otherwise = better.length === 0 ? useHint(keys, ranking, next) : whichToKeep([...better, next]);
+  return hint`${start}. Only if it cannot start: ${otherwise}`;
+}
+
+function whichToKeep(rivals: readonly KnownServer[]): string {
+  return `decide which data to keep: ${listed(rivals.map(withEnd), 'or')}. ${earlier}`;
 }
 
 function startingHint({ name }: KnownServer): Hint {
@@ -152,10 +161,9 @@ function decideHint(
     const stops = running.map(({ name }) => step.stopPrimary(name, null));
     return hint`${joined(stops, ' and ')}, because the cluster has had a later timeline. If that is lost for good, run \`slotkeeper explain older_timeline\` instead`;
   }
-  const earlier = 'To keep an earlier timeline, run `slotkeeper explain older_timeline`';
   if (server === null) {
     const last = inProse(lastLeaderIn(keys) ?? 'the last leader');
-    return hint`bring back ${last}, which alone has the latest timeline. If it is lost, decide which data to keep: ${listed(rivals.map(withEnd), 'or')}. ${earlier}`;
+    return hint`bring back ${last}, which alone has the latest timeline. If it is lost, ${whichToKeep(rivals)}`;
   }
   const all = listed([server, ...rivals].map(withEnd));
   const keep = hint`To keep ${inProse(server.name)}: ${useHint(keys, ranking, server)}`;

@@ -155,11 +155,16 @@ function withoutPrimary(order: readonly KnownServer[]): Answer {
   const server = order.find(({ obstacle }) => obstacle === null);
   if (server === undefined) return { kind: 'none' };
   // The latest timeline is gone with its primary, and the data that it had left behind is now the best.
-  const better = order.filter((other) => other.isSuperseded && losesLess(other, server));
+  const better = supersededBetterThan(server, order);
   if (better.length > 0) return { kind: 'decide', server: null, rivals: [...better, server] };
   const rivals = order.filter((other) => other !== server && hasWrittenApart(other, server));
   if (rivals.length > 0) return { kind: 'decide', server, rivals };
   return { kind: server.state === 'stopped' ? 'start' : 'promote', server };
+}
+
+/** The data that the cluster has left behind, and with which less is lost than with `server`. */
+export function supersededBetterThan(server: KnownServer, order: readonly KnownServer[]): readonly KnownServer[] {
+  return order.filter((other) => other.isSuperseded && losesLess(other, server));
 }
 
 /**

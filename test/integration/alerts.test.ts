@@ -69,6 +69,10 @@ const causes: Readonly<Record<string, { readonly series: readonly Series[]; read
     series: [['slotkeeper_slot_verdict', { ...onAlpha, ...orders, verdict: 'lost' }, 1]],
     labels: { ...onAlpha, ...orders, verdict: 'lost' },
   },
+  SlotkeeperLossUnacknowledged: {
+    series: [['slotkeeper_slot_unacknowledged_gaps', { ...onAlpha, slot: 'orders' }, 1]],
+    labels: { scope: 'shop', slot: 'orders' },
+  },
   SlotkeeperSlotWithoutStandby: {
     series: [['slotkeeper_slot_verdict', { ...onBeta, ...orders, verdict: 'ready' }, 0]],
     labels: { scope: 'shop', slot: 'orders' },

@@ -33,13 +33,19 @@ function isProved(view: View, look: ServerLook, slot: LogicalSlot, position: Lsn
 }
 
 /** Whether the consumer read this very slot that far while this server was the primary, in WAL that the cluster has kept. */
-export function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean {
+function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean {
+  const { asPrimary } = view.memory;
+  const wasWatched = asPrimary != null && asPrimary.timeline === view.ledger?.slots.get(slot.name)?.primaryTimeline;
+  // If the agent was down during the demotion, any move within the primary's WAL counts as made on the primary.
+  const read = wasWatched ? (asPrimary.read.get(slot.name) ?? 0n) : position;
+  return isWithinOwnWal(view, slot, position) && position <= read;
+}
+
+/** Whether this server had this very slot as the primary, and the position is in its WAL that the cluster has kept. */
+export function isWithinOwnWal(view: View, slot: LogicalSlot, position: Lsn): boolean {
   const known = view.ledger?.slots.get(slot.name);
   if (known?.primaryTimeline === undefined || slot.identity === null || known.identity !== slot.identity) return false;
-  const { asPrimary } = view.memory;
-  // If the agent was down during the demotion, any move within the primary's WAL counts as made on the primary.
-  const read = asPrimary?.timeline === known.primaryTimeline ? (asPrimary.read.get(slot.name) ?? 0n) : position;
-  return position <= (branchPoint(view, known.primaryTimeline) ?? 0n) && position <= read;
+  return position <= (branchPoint(view, known.primaryTimeline) ?? 0n);
 }
 
 /** Records `consumedTo` of the slots that are ahead. For the others it would change with every advance, and is not needed. */

@@ -3,7 +3,7 @@ import { maxLsn } from '../../domain/lsn.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import type { View } from '../../turn/view.ts';
-import { wasReadOnPrimary } from './consumed.ts';
+import { isWithinOwnWal } from './consumed.ts';
 import { lossOf, undecodableBecause } from './decodable.ts';
 import { followsRemoteSlots, standbyClusterOf } from './standby-cluster.ts';
 
@@ -20,6 +20,7 @@ export function isUsableLastCopy(view: View, copy: LogicalSlot): boolean {
   if (lost === undefined || !isLastCopy(view, copy) || copy.temporary || copy.confirmedFlushLsn === null) return false;
   const position = copy.confirmedFlushLsn;
   const consumed = maxLsn(lost.from, view.ledger?.slots.get(copy.name)?.consumedTo ?? 0n);
-  const skipsNothing = position <= consumed || wasReadOnPrimary(view, copy, position);
+  // No agent advances a copy beyond the last published position, so on a former primary the consumer has moved it there.
+  const skipsNothing = position <= consumed || isWithinOwnWal(view, copy, position);
   return skipsNothing && lossOf(copy) === null && undecodableBecause(view.ledger, copy) === null;
 }

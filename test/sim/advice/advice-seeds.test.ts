@@ -12,6 +12,8 @@ const wantedSeed = process.env['SLOTKEEPER_ADVICE_SEED'];
 const wantedSeeds = process.env['SLOTKEEPER_ADVICE_SEEDS'];
 
 const usualSeeds = 60;
+/** Each of these has found harmful advice. A change of the simulator gives them other histories. */
+const formerFailures = [790, 990, 1335, 1506, 1670, 1861, 2031];
 /** Each premise must hold in at least one of so many histories. */
 const premiseEvery = 60;
 
@@ -30,5 +32,10 @@ if (wantedSeed !== undefined) {
     if (done.violation !== null) expect.fail(done.violation);
     const least = Math.floor(done.seeds / premiseEvery);
     expect(Object.values(premises).filter((premise) => (done.counts.get(premise) ?? 0) < least)).toEqual([]);
+  });
+
+  test.each(formerFailures)('advice: the operator of seed %i does no harm', { timeout: 0 }, async (seed) => {
+    const report = await runAdviceSeed(seed);
+    expect(report.failure === null ? null : explainAdvice(report)).toBeNull();
   });
 }
