@@ -88,7 +88,7 @@ describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
       const newLog = async () => (await next.agent.log()).slice(logged);
       await expect.poll(newLog, { timeout: timeoutMs }).toContain('still answers as a primary');
       const status = () => slotkeeper(next, 'status').catch(String);
-      await expect.poll(status, { timeout: timeoutMs }).toContain('still answers as a primary');
+      await expect.poll(status, { timeout: timeoutMs }).toContain(`The primary, ${old.name}, is running`);
       expect(await next.server.isInRecovery()).toBe(true);
       // In a smart shutdown the server rejects the next agent from the start, while an open session can still commit.
       await next.agent.stop();

@@ -106,10 +106,15 @@ export class Properties {
       this.fail('needless outage', `the failover to ${candidate.name} demotes ${demoted.name}, which was shown to run`);
   }
 
-  /** Replacing a running primary is worth an outage if a consumer gets its slot back. */
+  /** Replacing a running primary is worth an outage if a consumer gets its slot back. Before 16, only a trial shows that. */
   #regainsSlot(candidate: LeadMember, primary: LeadMember): boolean {
     const slots = [...this.#stage.world.slots.workload.consumers.keys()];
-    return slots.some((slot) => this.#flawOn(primary, slot) !== null && this.#flawOn(candidate, slot) === null);
+    const isUnknowable = (flaw: string): boolean =>
+      this.#stage.world.slots.major < 16 && flaw.includes('vacuum removed');
+    return slots.some((slot) => {
+      const flaw = this.#flawOn(candidate, slot);
+      return this.#flawOn(primary, slot) !== null && (flaw === null || isUnknowable(flaw));
+    });
   }
 
   becameWritable(member: LeadMember): void {
