@@ -64,6 +64,9 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
   let lock = noLock;
   let connection: Connection | null = null;
   try {
+    const isChecked = !options.force && !options.prepare;
+    // Nothing is read before this, because it may wait.
+    if (isChecked) lock = await lockPromotion(agentSettings(config, programVersion()), ports, warn, stop);
     const look = await server.look(stop);
     if (look.role === 'primary') {
       terminal.out(`${name} is already a primary.`);
@@ -72,8 +75,7 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
     let reading: Promise<View> | undefined;
     const readView = (): Promise<View> =>
       (reading ??= dryTurn(config, programVersion(), 'assumed', stop).then(({ view }) => view));
-    if (!options.force && !options.prepare) {
-      lock = await lockPromotion(agentSettings(config, programVersion()), ports, warn, stop);
+    if (isChecked) {
       const here = { name, port: postgresql.address.port, look };
       const doubted = await checkCluster({ ports, here, view: readView(), confirmed: options.confirmed, warn }, stop);
       // A failover tool has made its choice, and a refusal would leave the cluster without a primary.
@@ -87,7 +89,7 @@ export async function promoteStandby(options: Options, terminal: Terminal): Prom
       }
     }
     for (const obstacle of look.promotionObstacles ?? []) {
-      if (endsServer(obstacle) && !options.force && !options.prepare)
+      if (endsServer(obstacle) && isChecked)
         throw new Error(`${name} was not promoted: ${obstacleText(obstacle)}; correct that first`);
       warn(obstacleText(obstacle));
     }

@@ -1,5 +1,6 @@
 // Two standbys that are promoted at the same moment each find no primary. So `promote` holds a lock in Consul from before it asks
-// the servers until every other `promote` would find the new primary.
+// the servers until every other `promote` would find the new primary. A second command waits for the lock: the first one may have
+// died with its host, and a failover tool that is refused does not try again.
 
 import type { AgentPorts, AgentSettings } from '../../agent/agent-ports.ts';
 import { initialView } from '../../agent/view/fold.ts';
@@ -9,6 +10,7 @@ import { describeError } from '../../base/errors.ts';
 import { withTimeout } from '../../base/with-timeout.ts';
 import { decodeKeys } from '../../consul/codec.ts';
 import { memberKey, promotionKey } from '../../consul/keys.ts';
+import { pause } from '../../postgres/control/pause.ts';
 
 type Ports = Pick<AgentPorts, 'consul' | 'clock'>;
 
@@ -26,6 +28,8 @@ const limitMs = 2_000;
 const reportMs = 5_000;
 /** Consul ends the session of a killed command after twice this time. */
 const ttlSeconds = 10;
+const waitForHolderMs = (2 * ttlSeconds + 5) * 1_000;
+const retryMs = 250;
 const renewEveryMs = 3_000;
 const never = new AbortController().signal;
 
@@ -33,7 +37,7 @@ class PromotionRunningError extends Error {
   override readonly name = 'PromotionRunningError';
 }
 
-/** Throws if another member holds the lock. Any other failure is a warning, because the cluster needs a primary. */
+/** Throws if another member keeps the lock. Any other failure is a warning, because the cluster needs a primary. */
 export async function lockPromotion(
   settings: AgentSettings,
   ports: Ports,
@@ -41,7 +45,7 @@ export async function lockPromotion(
   stop: AbortSignal,
 ): Promise<PromotionLock> {
   try {
-    return await takeLock(settings, ports, stop);
+    return await takeLock(settings, ports, warn, stop);
   } catch (error) {
     stop.throwIfAborted();
     if (error instanceof PromotionRunningError) throw error;
@@ -50,9 +54,14 @@ export async function lockPromotion(
   }
 }
 
-async function takeLock(settings: AgentSettings, ports: Ports, stop: AbortSignal): Promise<PromotionLock> {
+async function takeLock(
+  settings: AgentSettings,
+  ports: Ports,
+  warn: (text: string) => void,
+  stop: AbortSignal,
+): Promise<PromotionLock> {
   const { consul } = ports;
-  const { self, keys } = settings;
+  const { self } = settings;
   const ofAgent = sessionSpec(settings, initialView(self, 0, 0));
   const spec = { ...ofAgent, name: `${ofAgent.name}-promote`, ttlSeconds };
   const { made } = await createSession(ports, spec, null, limitMs, stop);
@@ -64,9 +73,7 @@ async function takeLock(settings: AgentSettings, ports: Ports, stop: AbortSignal
     await consul.destroySession(made.id, withTimeout(never, limitMs)).catch(() => undefined);
   };
   try {
-    const signal = withTimeout(stop, limitMs);
-    const lock = { verb: 'lock', key: promotionKey(keys), value: self.name, session: made.id } as const;
-    if ((await consul.transact([lock], signal)).kind === 'refused') await refuseOtherHolder(settings, ports, signal);
+    await untilLocked(settings, ports, made.id, warn, stop);
     return { untilReported: () => untilReported(settings, ports).catch(() => undefined), release };
   } catch (error) {
     await release();
@@ -74,14 +81,33 @@ async function takeLock(settings: AgentSettings, ports: Ports, stop: AbortSignal
   }
 }
 
-/** A second command on the same member is stopped by the first one's write barrier, and may complete a killed one. */
-async function refuseOtherHolder({ self, keys }: AgentSettings, { consul }: Ports, signal: AbortSignal): Promise<void> {
-  const { entries } = await consul.readPrefix(promotionKey(keys), { index: 0, waitMs: 0, signal });
-  const holder = entries.find(({ key }) => key === promotionKey(keys))?.value ?? 'another standby';
-  if (holder === self.name) return;
-  throw new PromotionRunningError(
-    `${self.name} was not promoted: ${holder} is being promoted. If that command was killed, try again in ${2 * ttlSeconds} s`,
-  );
+async function untilLocked(
+  { self, keys }: AgentSettings,
+  { consul, clock }: Ports,
+  session: string,
+  warn: (text: string) => void,
+  stop: AbortSignal,
+): Promise<void> {
+  const key = promotionKey(keys);
+  const deadline = clock.monotonicMs() + waitForHolderMs;
+  let announced: string | null = null;
+  for (;;) {
+    const signal = withTimeout(stop, limitMs);
+    const result = await consul.transact([{ verb: 'lock', key, value: self.name, session }], signal);
+    if (result.kind === 'done') return;
+    if (result.dead) throw new Error(result.why);
+    const { entries } = await consul.readPrefix(key, { index: 0, waitMs: 0, signal });
+    const holder = entries.find((entry) => entry.key === key)?.value ?? null;
+    // A second command on the same member is stopped by the first one's write barrier, and may complete a killed one.
+    if (holder === self.name) return;
+    if (clock.monotonicMs() >= deadline)
+      throw new PromotionRunningError(
+        `${self.name} was not promoted: ${holder ?? 'another standby'} is being promoted`,
+      );
+    if (holder !== null && holder !== announced) warn(`${holder} is being promoted; waiting for the result`);
+    announced = holder;
+    await pause(clock, retryMs, stop);
+  }
 }
 
 /** A server that rejects the login of another host counts as a standby for as long as its agent reports one. */

@@ -63,7 +63,7 @@ describe('the advice of the ranking, with ha: observe', () => {
     await member('alpha').agent.stop();
     const outputs = await Promise.all(standbys.map((name) => outputOf(member(name), ['promote'])));
     expect(await runningPrimaries(cluster())).toHaveLength(1);
-    const refusals = outputs.filter(({ stderr }) => /is being promoted|is running as the primary/.test(stderr));
+    const refusals = outputs.filter(({ stderr }) => /is running as the primary/.test(stderr));
     expect(refusals).toHaveLength(1);
     const primary = await onlyPrimary(cluster());
     await untilLeads(cluster(), primary.name);
