@@ -245,7 +245,7 @@ export const slotProblems = {
       ],
       lastCopy: [
         'For the last copy of a lost slot',
-        'keep it, and follow the hint for the lost slot in `slotkeeper status`; recreating the slot replaces this copy',
+        'keep it, because a switchover to this server may save the consumer a new snapshot; recreating the slot replaces this copy',
       ],
       tableSync: [
         'For a table synchronization slot on the primary',
