@@ -22,11 +22,18 @@ export interface Ended {
   readonly output: string;
 }
 
+export interface Check {
+  readonly Status: string;
+  readonly Output: string;
+}
+
 export interface Member {
   readonly server: PostgresServer;
   readonly agent: SandboxProcess;
   /** The agent's answer to a REST request; null = it gives none. */
   readonly get: (path: string) => Promise<unknown>;
+  /** The checks of the service `<scope>-slots`, of both members. */
+  readonly checks: () => Promise<readonly Check[]>;
   /** Runs a command of the program under test with this member's configuration file. */
   readonly run: (...words: readonly string[]) => Promise<Ended>;
 }
@@ -74,6 +81,10 @@ export async function startAgent(
       fetch(`http://${rest}${path}`, { signal: AbortSignal.timeout(10_000) })
         .then((answer) => (answer.ok ? answer.json() : null))
         .catch(() => null),
+    checks: async () => {
+      const answer = await fetch(`http://${consul.host}:${consul.port}/v1/health/checks/${scope}-slots`);
+      return (await answer.json()) as readonly Check[];
+    },
     run: async (...words) => {
       commands += 1;
       const command = await spawn(`${commands}-${words[0]}`, [...words, '--config', file]);

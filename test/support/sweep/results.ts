@@ -1,6 +1,13 @@
 import { markdown } from '../figures/table.ts';
 
-const counted = ['rightly green', 'rightly red', 'falsely green', 'falsely red', 'found by the drill'] as const;
+const counted = [
+  'rightly green',
+  'rightly red',
+  'falsely green',
+  'falsely red',
+  'false alarm',
+  'found by the drill',
+] as const;
 const outcomes = [...counted, 'refused by PostgreSQL', 'not run'] as const;
 
 /** `found by the drill`: green, but hidden damage broke the failover. `not run`: the sweep itself failed. */
@@ -13,7 +20,7 @@ export interface Result {
 }
 
 export function isWrong({ outcome }: Result): boolean {
-  return outcome === 'falsely green' || outcome === 'falsely red' || outcome === 'not run';
+  return ['falsely green', 'falsely red', 'false alarm', 'not run'].includes(outcome);
 }
 
 export function having(results: readonly Result[], ...wanted: readonly Outcome[]): readonly Result[] {

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import process from 'node:process';
-import { groupOf, type State, type Trial } from './state.ts';
+import { groupOf, type Pace, type State, type Trial } from './state.ts';
 
 /** The likeliest false greens come first: the central states, then the others, each by this rank. */
 const ranks: Readonly<Record<string, number>> = {
@@ -12,6 +12,7 @@ const ranks: Readonly<Record<string, number>> = {
   start: 1,
   hba: 1,
   role: 1,
+  harmless: 1,
   file: 2,
   setting: 2,
   tuning: 3,
@@ -30,11 +31,15 @@ export function hashOf(text: string): number {
 export function allTrials(states: ReadonlyMap<number, readonly State[]>): readonly Trial[] {
   const trials = [...states].flatMap(([major, ofMajor]) =>
     ofMajor.flatMap((state) =>
-      (['moving', 'idle'] as const).map((pace) => ({ name: `${state.name}@${major}-${pace}`, state, major, pace })),
+      pacesOf(state).map((pace) => ({ name: `${state.name}@${major}-${pace}`, state, major, pace })),
     ),
   );
   const rank = ({ state }: Trial): number => ranks[groupOf(state)]! + (state.isCentral === true ? 0 : 10);
   return shuffled(trials).toSorted((a, b) => rank(a) - rank(b));
+}
+
+function pacesOf({ needsMovingConsumer }: State): readonly Pace[] {
+  return needsMovingConsumer === true ? ['moving'] : ['moving', 'idle'];
 }
 
 /** Every trial of a central state, and one of each other state. */

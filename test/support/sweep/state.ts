@@ -13,6 +13,10 @@ export interface State {
   readonly isCentral?: boolean;
   /** Nothing differs, so the new primary must also survive a restart. */
   readonly isSound?: boolean;
+  /** It breaks nothing, and is judged by `harmless.ts` alone. */
+  readonly isHarmless?: boolean;
+  /** It cannot be brought about with an idle consumer. */
+  readonly needsMovingConsumer?: boolean;
   /** A moving consumer also leaves a backlog first, and returns once the state holds. */
   readonly needsBacklog?: boolean;
   /** The paces at which nothing short of reading a file reveals it. */
@@ -21,6 +25,8 @@ export interface State {
   readonly mount?: (pair: Pair) => Promise<void>;
   /** Runs before the agents start. */
   readonly prepare?: (pair: Pair) => Promise<void>;
+  /** Waits for what `prepare` has asked of the agents. */
+  readonly settle?: (pair: Pair) => Promise<void>;
   /** Throws `Refused` if PostgreSQL does not accept the state. */
   readonly apply: (pair: Pair) => Promise<void>;
 }

@@ -12,6 +12,7 @@ import { majorsOr } from '../majors.ts';
 import { hbaStates, roleStates } from './access-states.ts';
 import { diskStates } from './disk-states.ts';
 import { fileStates } from './file-states.ts';
+import { harmlessStates } from './harmless-states.ts';
 import { program } from './member.ts';
 import { emptyPair, prepare } from './pair.ts';
 import { pluginStates } from './plugin-states.ts';
@@ -55,7 +56,7 @@ export function sweep(
       majorsOr([15, 18]).map(async (major) => {
         const origin = await prepareOrigin(sandbox, consul, major);
         origins.set(major, origin);
-        states.set(major, [...ofEveryMajor, ...(await inventoryOf(origin))]);
+        states.set(major, [...ofEveryMajor, ...harmlessStates(major), ...(await inventoryOf(origin))]);
       }),
     );
     const trials = choose(allTrials(states));
@@ -100,7 +101,7 @@ function inventoryOf(origin: Origin): Promise<readonly State[]> {
   });
 }
 
-/** No false green, under 2% false red, and a sound pair is green. */
+/** No false green, no false alarm, under 2% false red, and a sound pair is green. */
 export function expectRightVerdicts(results: readonly Result[]): void {
   const names = (some: readonly Result[]): readonly string[] => some.map(({ name }) => name);
   const controls = results.filter(({ name }) => name.startsWith(`${control.name}@`));
@@ -109,6 +110,7 @@ export function expectRightVerdicts(results: readonly Result[]): void {
   expect.soft(names(having(results, 'not run')), 'not run').toEqual([]);
   expect.soft(names(having(controls, 'rightly green')), 'rightly green controls').toEqual(names(controls));
   expect.soft(names(having(results, 'falsely green')), 'falsely green').toEqual([]);
+  expect.soft(names(having(results, 'false alarm')), 'false alarms').toEqual([]);
   const share = falselyRed.length / Math.max(1, judged(results).length);
   expect.soft(share, `the share of falsely red states (${falselyRed.join(', ')})`).toBeLessThan(0.02);
 }

@@ -10,6 +10,7 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { run } from '../../sandbox/run.ts';
 import { dueWarning } from './due-warnings.ts';
 import { failOver, restartAfterFailover } from './failover.ts';
+import { playHarmless } from './harmless.ts';
 import { emptyPair, startAgents, startCopy, type Members, type Pair } from './pair.ts';
 import { isWrong, type Outcome, type Result } from './results.ts';
 import { Refused, type State, type Trial } from './state.ts';
@@ -35,6 +36,7 @@ export async function startSound(
   const traffic = new Traffic(pair);
   traffic.startWriter();
   traffic.connect(pair.primary);
+  await state?.settle?.(pair);
   await untilGreen(members);
   return { members, traffic };
 }
@@ -63,9 +65,11 @@ async function attempt(trial: Trial, origin: Origin, until: Until): Promise<Resu
   }
 }
 
-async function play({ name, state, pace }: Trial, pair: Pair, origin: Origin, until: Until): Promise<Result> {
+async function play(trial: Trial, pair: Pair, origin: Origin, until: Until): Promise<Result> {
+  const { name, state, pace } = trial;
   const { members, traffic } = await startSound(pair, origin, state);
   if (pace === 'idle' || state.needsBacklog === true) await traffic.writeBacklog();
+  if (state.isHarmless === true) return playHarmless(trial, pair, members, traffic);
   await state.apply(pair);
   if (pace === 'moving' && traffic.consumer === null) traffic.connect(pair.primary);
   const verdict = await settledVerdict(members, until);

@@ -34,7 +34,7 @@ async function seemsOk(members: Members): Promise<boolean> {
   return outlook === null ? (await readVerdict(members)).isGreen : outlook.health === 'ok';
 }
 
-async function readVerdict(members: Members): Promise<Verdict> {
+export async function readVerdict(members: Members): Promise<Verdict> {
   const ended = await members.standby.run('status', '--json');
   const status = documentIn(ended) as StatusJson | null;
   if (status === null) throw new Error(`slotkeeper status failed: ${ended.output}`);
