@@ -1,8 +1,7 @@
 import { type AlertKind, kindOfProblem } from '../domain/alert-kind.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import type { Concern, Subject } from './concern.ts';
-import { promotesItself } from './members.ts';
-import { outlookOf } from './outlook.ts';
+import { isUnpolledPrimary } from './failover-concerns.ts';
 
 type KindOf = (concern: Concern, keys: ClusterKeys) => AlertKind;
 
@@ -17,8 +16,8 @@ const subjectKinds: Readonly<Record<Subject, AlertKind | KindOf>> = {
   key: 'unchecked',
   keys: 'unchecked',
   lag: 'transient',
-  // It is not critical while only the primary's agent is missing.
-  leader: ({ isCritical }, keys) => (isCritical === true && !awaitsOnlyAgent(keys) ? 'harm' : 'transient'),
+  // It is not critical while only the primary's agent is awaited.
+  leader: ({ isCritical }) => (isCritical === true ? 'harm' : 'transient'),
   loss: 'loss',
   // An interrupted table synchronization usually starts again by itself.
   'lost slot': ({ isCritical }) => (isCritical === true ? 'loss' : 'transient'),
@@ -42,25 +41,4 @@ export function kindOfConcern(concern: Concern, keys: ClusterKeys): AlertKind {
   if (concern.isReported === true) return kindOfProblem(concern.subject);
   const kind = subjectKinds[concern.subject as Subject];
   return typeof kind === 'function' ? kind(concern, keys) : kind;
-}
-
-/** Whether the primary runs, and its agent is back but has not taken the leader key yet. */
-function awaitsOnlyAgent(keys: ClusterKeys): boolean {
-  const answer = outlookOf(keys).vacancy?.answer;
-  if (answer?.kind !== 'keep' || promotesItself(keys)) return false;
-  const { name } = answer.server;
-  const isRunning = keys.members.get(name)?.value?.state === 'running';
-  return isUnpolledPrimary(keys, name) || (isRunning && isAnyStreaming(keys));
-}
-
-/** A new agent reports its server as starting until its first poll. The standbys' streams show that it runs. */
-function isUnpolledPrimary(keys: ClusterKeys, name: string | null): boolean {
-  const member = keys.members.get(name ?? '')?.value;
-  return member?.role === 'uninitialized' && member.state === 'starting' && isAnyStreaming(keys);
-}
-
-function isAnyStreaming({ members }: ClusterKeys): boolean {
-  return [...members.values()].some(
-    ({ session, value }) => session !== null && value?.replicationState === 'streaming',
-  );
 }

@@ -7,12 +7,13 @@ import { textOf, type Advice } from '../domain/hints/hint.ts';
 import { step } from '../domain/hints/steps.ts';
 import { codeOf, sentenceOf, type Reason } from '../domain/reason.ts';
 import { type Concern, mostNames, ofCluster } from './concern.ts';
-import { currentStatus } from './members.ts';
+import { currentStatus, promotesItself } from './members.ts';
 import { fixInRunbook } from './outlook-fixes.ts';
 import type { Outlook } from './outlook.ts';
 import { fateOf, isHarmless, type SlotOutlook } from './slot-outlook.ts';
 import { isBesidePatroni } from './patroni-election.ts';
 import { runsText } from './ranking-words.ts';
+import type { KnownServer } from './ranking.ts';
 import { missingMembersIn } from './roster.ts';
 import { hidesStream } from './silent-standbys.ts';
 
@@ -55,13 +56,28 @@ function vacancyConcern(keys: ClusterKeys, outlook: Outlook): Concern {
   const fix = vacancy?.hint ?? electionFix(outlook);
   const kept = vacancy?.answer.kind === 'keep' ? vacancy.answer.server : null;
   // Clients can still write, and a failover would be as good as before.
-  if (kept?.role === 'primary' && !kept.hasAgent && isStreamedFrom(keys))
+  if (kept !== null && awaitsOnlyAgent(keys, kept))
     return { ...ofCluster('leader', 'warning', runsText(kept), fix), code: 'no_leader' };
   // Patroni has a lock of its own, which it keeps while it stops its primary.
   const found = isBesidePatroni(keys)
     ? 'no agent publishes the slots of a running primary'
     : 'no member holds the leader lock';
   return { ...ofCluster('leader', 'error', found, fix), code: 'no_leader', isCritical: true };
+}
+
+/** Whether the primary runs, and its agent is missing or has not taken the leader key yet. */
+function awaitsOnlyAgent(keys: ClusterKeys, { name, role, hasAgent }: KnownServer): boolean {
+  if (!isStreamedFrom(keys)) return false;
+  if (!hasAgent) return role === 'primary';
+  // With a lease, an agent that lacks the key stops its primary.
+  if (promotesItself(keys)) return false;
+  return keys.members.get(name)?.value?.state === 'running' || isUnpolledPrimary(keys, name);
+}
+
+/** A new agent reports its server as starting until its first poll. The standbys' streams show that it runs. */
+export function isUnpolledPrimary(keys: ClusterKeys, name: string | null): boolean {
+  const member = keys.members.get(name ?? '')?.value;
+  return member?.role === 'uninitialized' && member.state === 'starting' && isStreamedFrom(keys);
 }
 
 function isStreamedFrom({ members }: ClusterKeys): boolean {

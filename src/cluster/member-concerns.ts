@@ -12,9 +12,11 @@ import { writeMinute } from '../domain/timestamp.ts';
 import { type Concern, ofCluster, type Subject } from './concern.ts';
 import { isPausedIn } from './config.ts';
 import { abandonedLeader } from './failover-concerns.ts';
+import { rankingIn } from './known-servers.ts';
 import { promotesItself } from './members.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { isBesidePatroni } from './patroni-election.ts';
+import { runningPrimaryOf } from './ranking.ts';
 import { isRebuilding } from './rebuilding-members.ts';
 import { type MissingMember, missingMembersIn } from './roster.ts';
 import { hidesStream, silentStandbysIn } from './silent-standbys.ts';
@@ -24,7 +26,7 @@ import { isStoppedFormerPrimary, repointHint, stoppedServerHint } from './way-ba
 export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
   const members = [...keys.members].sort(([a], [b]) => (a < b ? -1 : 1));
   return [
-    ...missingMembersIn(keys).map(missingConcern),
+    ...missingMembersIn(keys).map((member) => missingConcern(keys, member)),
     ...agentlessConcerns(keys),
     ...nameConcerns(keys),
     ...namesakeConcerns(keys),
@@ -32,14 +34,17 @@ export function memberConcerns(keys: ClusterKeys): readonly Concern[] {
   ];
 }
 
-function missingConcern({ name, lastSeenWallMs }: MissingMember): Concern {
+function missingConcern(keys: ClusterKeys, { name, lastSeenWallMs }: MissingMember): Concern {
+  const kept = runningPrimaryOf(rankingIn(keys).answer);
+  const isRunningPrimary = kept?.name === name && kept.role === 'primary';
+  const start = hint`${step.startAgent(name)}, or start the agent as that host usually does`;
   const seen = lastSeenWallMs === null ? 'at an unknown time' : writeMinute(lastSeenWallMs);
   return {
     member: name,
     subject: 'missing',
     state: 'error',
     found: `its agent is not in Consul; last seen ${seen}`,
-    fix: hint`${step.startAgent(name)}, or start the agent as that host usually does; if the member was removed on purpose, ${step.forgetMember(name)}`,
+    fix: isRunningPrimary ? start : hint`${start}; if the member was removed on purpose, ${step.forgetMember(name)}`,
     code: 'member_missing',
   };
 }

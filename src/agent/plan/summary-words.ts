@@ -42,7 +42,7 @@ export function summaryOf(
   const [worst] = concerns;
   if (worst === undefined || health === 'unknown') return [];
   const ofPrimary = primarySummary(outlook);
-  const { happened, cost, action } = ofPrimary ?? concernSummary({ ...worst, fix: fix ?? worst.fix }, outlook);
+  const { happened, cost, action } = ofPrimary ?? concernSummary({ ...worst, fix: fix ?? worst.fix }, assessment);
   const fits = action !== null && wordsIn(`${happened} ${cost} ${action}`).length <= mostWords;
   const otherwise = ofPrimary === null ? elsewhere : hintBelow;
   return [happened, cost, fits ? action : otherwise].map((line) => `${redact(printable(line))}.`);
@@ -145,10 +145,10 @@ function serverOf({ member }: Step): string {
 }
 
 /** A hint is given whole or not at all, because its conditions and its risk make it safe. */
-function concernSummary(worst: Concern, outlook: Outlook): Summary {
+function concernSummary(worst: Concern, assessment: Assessment): Summary {
   const { fix } = worst;
   const action = fix === null ? null : capitalized(textOf(fix)).replace(/\.$/, '');
-  return { happened: problemText(worst), cost: concernCost(worst, outlook), action };
+  return { happened: problemText(worst), cost: concernCost(worst, assessment), action };
 }
 
 function problemText(concern: Concern): string {
@@ -160,10 +160,10 @@ function problemText(concern: Concern): string {
   return words.length <= mostWordsOfProblem ? clause : `${words.slice(0, mostWordsOfProblem).join(' ')} ..`;
 }
 
-function concernCost({ member, subject, code }: Concern, outlook: Outlook): string {
+function concernCost({ member, subject, code }: Concern, { outlook, concerns }: Assessment): string {
   if (subject === 'server' && member === outlook.leader) return 'It is the primary, so clients may be unable to write';
   if (subject === 'loss') return "The consumer's data is incomplete until you repair it";
-  if (code === 'changes_lost' || code === 'table_sync_lost') return 'Its consumer gets no changes until you act';
+  if (code === 'changes_lost' || code === 'table_sync_lost') return lostSlotsCost(concerns);
   const { successor, slots, slotsUnknown, lacks, reason, promotes } = outlook;
   if (reason?.code === 'already_promoted') return 'Clients may still be sent to the former primary';
   if (successor === null)
@@ -177,6 +177,14 @@ function concernCost({ member, subject, code }: Concern, outlook: Outlook): stri
   if (losses.length > 0) return `A failover to ${successor} would ${losses.join(' and ')}`;
   if (slotsUnknown !== null) return `It is unknown whether the slots would survive a failover to ${successor}`;
   return `A failover to ${successor} would ${slots.length === 0 ? 'still be possible' : 'keep every protected slot'}`;
+}
+
+function lostSlotsCost(concerns: readonly Concern[]): string {
+  const lost = concerns.filter(({ subject, isCritical }) => subject === 'lost slot' && isCritical === true);
+  const names = lost.flatMap((concern) => concern.names ?? []);
+  return names.length > 1
+    ? `The consumers of ${slotNames(names)} get no changes until you act`
+    : 'Its consumer gets no changes until you act';
 }
 
 function slotNames(names: readonly string[]): string {

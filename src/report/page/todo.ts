@@ -83,7 +83,7 @@ function repeatsSlots({ subject, state, names = [] }: Concern, concerns: readonl
   return names.every((name) => named.has(name));
 }
 
-/** The task about the leader already says that a running primary lacks its agent, and does not offer to forget that member. */
+/** The task about the leader already says that a running primary lacks its agent. */
 function repeatsVacancy({ member, subject }: Concern, { vacancy }: Assessment['outlook']): boolean {
   return subject === 'missing' && vacancy?.answer.kind === 'keep' && vacancy.answer.server.name === member;
 }

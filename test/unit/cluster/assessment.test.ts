@@ -103,7 +103,7 @@ test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
     'warning',
     'beta: its slot beta on alpha is not in use, although it reports streaming',
   ],
-  ['there is no leader', someKeys({ leader: null }), 'critical', 'no member holds the leader lock'],
+  ['there is no leader', { ...abandoned, leader: null }, 'critical', 'no member holds the leader lock'],
   ['there is no standby', someKeys({ members: membersOf({ alpha: aMember('alpha') }) }), 'critical', null],
 ])('every report agrees when %s', async ([name, keys, health, problem]) => {
   const summary = summarize('demo', keys, []);

@@ -62,6 +62,19 @@ const named = (advice: Advice | null): readonly string[] =>
 const firstSteps = (keys: ClusterKeys): readonly string[] => named(assess(keys).concerns[0]?.fix ?? null);
 
 describe('a primary that is shown to run is kept', () => {
+  test('and nobody is told to forget it', () => {
+    const roster = aKey(new Map(['alpha', 'beta'].map((name) => [name, { connUrl: null, lastSeenWallMs: null }])));
+    const fixFor = (heard: Heard): Advice | null =>
+      assess(keysOf({ beta: hearing(heard) }, { roster })).concerns.find(({ subject }) => subject === 'missing')!.fix;
+    expect(named(fixFor('primary'))).toEqual(['startAgent alpha']);
+    expect(named(fixFor('none'))).toContain('forgetMember');
+  });
+
+  test('with a warning while its new agent has no leader key yet', () => {
+    const keys = keysOf({ alpha: member('alpha', {}), beta: member('beta', {}) });
+    expect(assess(keys).health).toBe('warning');
+  });
+
   test.each<Heard>(['primary', 'wal', 'error'])('without its agent, if a standby has heard %s', (heard) => {
     const keys = keysOf({ beta: hearing(heard) });
     expect(answerIn(keys)).toBe('keep alpha');
@@ -368,6 +381,19 @@ describe('the first three lines', () => {
     ],
   ])('say what happened, what it costs and what to run if %s', (_what, members, lines) => {
     expect(summaryOf(assess(keysOf(members)))).toEqual(lines);
+  });
+
+  test('name every lost slot', () => {
+    const status = aStatus();
+    const lost = new Map(['invoices', 'orders'].map((slot) => [slot, { from: end, why: 'it is missing', atWallMs: 0 }]));
+    const keys = keysOf(
+      { alpha: member('alpha', {}), beta: member('beta', {}) },
+      {
+        leader: aKey('alpha', { session: sessionOf('alpha') }),
+        status: aKey({ ...status, extras: { ...status.extras!, lost } }),
+      },
+    );
+    expect(summaryOf(assess(keys))[1]).toBe('The consumers of slots invoices and orders get no changes until you act.');
   });
 
   test('have names instead of codes and at most 50 words, whatever a member reports', () => {
