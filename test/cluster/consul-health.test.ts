@@ -99,6 +99,8 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await cluster().startAgents('alpha');
     await untilTexts('both slots survive');
     await untilChecks(all, 'passing', 'both slots survive');
+    // The check that routes clients has failed while the agent was away, and Consul repeats it only every few seconds.
+    await expect.poll(() => routed('primary'), waiting).toEqual(['test/alpha']);
     expect(record.alerts()).toEqual([]);
   });
 
