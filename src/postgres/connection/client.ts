@@ -18,10 +18,11 @@ import { noteOwnSession } from './own-sessions.ts';
 import { passwordIn } from './passfile.ts';
 import { LoginError, ServerError } from '../port.ts';
 import { computeScramInline } from './scram.ts';
-import { sessionOptions, withoutNewerTimeouts } from './session.ts';
+import { sessionOptions, transactionTimeoutSince, withoutNewerTimeouts } from './session.ts';
 import type { Address, Credentials, LoginSecrets } from '../settings.ts';
 import type { Statement } from './statement.ts';
 import { OwnersSocket, ownerForRoot } from './owners-socket.ts';
+import { sqlstate } from './sqlstate.ts';
 import { givenUp, serverError } from './trouble.ts';
 
 computeScramInline();
@@ -110,6 +111,7 @@ async function connectWith(
   signal: AbortSignal,
 ): Promise<OpenConnection> {
   const verb = connectVerb(address);
+  const announced = { major: 0 };
   try {
     // `replication` is known to pg but not to its types.
     const base: pg.ClientConfig & { replication?: string } = {
@@ -136,7 +138,7 @@ async function connectWith(
     const attempt = (forTriggers: string): Promise<Opened> => {
       const config = { ...base, options: `${forTriggers} ${session}`.trim() };
       return negotiate({ verb, host, ssl: credentials.ssl, tls: secrets.tls, known }, (transport, watch) =>
-        open({ ...config, ...transport }, watch, verb, signal, options),
+        open({ ...config, ...transport }, watch, announced, verb, signal, options),
       );
     };
     // Such a connection belongs to no database, so it runs no trigger.
@@ -145,9 +147,16 @@ async function connectWith(
     const way = triggerWayOf(address, secrets.user, options.cluster);
     return await avoidingTriggers(attempt, way, (next) => rememberTriggerWay(address, secrets.user, next), signal);
   } catch (error) {
-    throw serverError(verb, error);
+    const failure = serverError(verb, error);
+    if (options.known?.major !== undefined || !sessionTimeouts.includes(failure.sqlstate)) throw failure;
+    // The timeout came before it could be switched off. With the server's version, the connection request can do that.
+    // Only `transaction_timeout` can end a login before the version is announced.
+    const major = announced.major === 0 ? transactionTimeoutSince : announced.major;
+    return connectWith(secrets, address, credentials, { ...options, known: { major } }, signal);
   }
 }
+
+const sessionTimeouts: readonly (string | null)[] = [sqlstate.idleSessionTimeout, sqlstate.transactionTimeout];
 
 /** `major`: as the server has announced it; 0 = it has not. */
 type Opened = OpenConnection & { readonly major: number };
@@ -222,6 +231,7 @@ const closingMs = 5_000;
 async function open(
   config: pg.ClientConfig & { replication?: string },
   watch: (wire: Wire) => void,
+  announced: { major: number },
   verb: string,
   signal: AbortSignal,
   { onLost, known, statementTimeoutMs, mayOverrun = false }: ConnectOptions,
@@ -232,9 +242,8 @@ async function open(
   client.connection.once('backendKeyData', ({ processID }: { readonly processID: number }) =>
     client.once('end', noteOwnSession(processID)),
   );
-  let major = 0;
   client.connection.on('parameterStatus', ({ parameterName, parameterValue }: ParameterStatus) => {
-    if (parameterName === 'server_version') major = Number.parseInt(parameterValue, 10);
+    if (parameterName === 'server_version') announced.major = Number.parseInt(parameterValue, 10);
   });
   let open = true;
   let isConnected = false;
@@ -287,7 +296,7 @@ async function open(
     }
   };
   return {
-    major,
+    major: announced.major,
     run: ({ verb: doing, text, values, prepareAs, read }, asking) => {
       const query = {
         text,

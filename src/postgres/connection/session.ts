@@ -38,6 +38,8 @@ const ours: Readonly<Record<string, string>> = {
   tcp_keepalives_count: '4',
 };
 
+export const transactionTimeoutSince = 17;
+
 /**
  * The `options` of a connection, as libpq has them. `client_encoding` is sent by `pg` itself. With the server's `major`
  * they replace `withoutNewerTimeouts`. Null in `further` keeps the default.
@@ -49,7 +51,7 @@ export function sessionOptions(
 ): string {
   const newer = {
     ...(major >= 14 ? { idle_session_timeout: '0' } : {}),
-    ...(major >= 17 ? { transaction_timeout: '0' } : {}),
+    ...(major >= transactionTimeoutSince ? { transaction_timeout: '0' } : {}),
   };
   return Object.entries({ ...ours, ...newer, ...further, statement_timeout: String(statementTimeoutMs) })
     .flatMap(([name, value]: [string, string | null]) =>

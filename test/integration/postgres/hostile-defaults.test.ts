@@ -114,6 +114,20 @@ describe.each(await eachPostgres())('sessions on PostgreSQL $version', (postgres
     expect(lost).toBe(0);
   });
 
+  testWhere(major >= 14)('begin although the idle timeout is shorter than the first round trip', async () => {
+    const { address } = settingsFor(primary);
+    const admin = await connect(address, superuser, patient, never);
+    await admin.run(statement(`create role hasty login; alter role hasty set idle_session_timeout = '1ms'`), never);
+    await admin.close();
+    // A busy client lets the timeout pass.
+    const busy = setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10));
+    const session = await connect(address, { ...superuser, user: 'hasty' }, patient, never).finally(() =>
+      clearInterval(busy),
+    );
+    expect(await session.answersTo('show idle_session_timeout', never)).toMatchObject([{ rows: [['0']] }]);
+    await session.close();
+  });
+
   test('make, move and drop slots, and change settings', async () => {
     const slot = { name: 's', database: 'postgres', plugin: 'test_decoding' };
     // It waits for the lock of this transaction, for longer than any of the timeouts.
