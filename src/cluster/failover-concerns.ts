@@ -98,11 +98,14 @@ export function abandonedLeader(keys: ClusterKeys): readonly Concern[] {
   const standbys = [...keys.members.values()].filter(
     ({ value }) => value?.state === 'running' && !value.tags.nostream && value.extras?.upstream === leader,
   );
-  if (standbys.some(({ value }) => value !== null && (value.replicationState === 'streaming' || hidesStream(value))))
-    return [];
+  if (standbys.some(({ value }) => value !== null && mayStream(value))) return [];
   if (standbys.every((standby) => hasOutlivedStream(keys, leader, standby))) return [];
   const found = `no standby streams from the leader, ${leader}; it may be down or unreachable`;
   return [ofCluster('streams', 'warning', found, "check its host, and the standbys' logs")];
+}
+
+function mayStream(standby: Member): boolean {
+  return standby.replicationState === 'streaming' || hidesStream(standby) || standby.extras?.isUnpolled === true;
 }
 
 /** Whether the leader was alive after this standby's stream had ended: it has published since, or one of the two has seen that. */

@@ -179,6 +179,13 @@ function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): rea
   if (state !== 'running' || role !== 'replica' || leaderName(keys) === null || tags.nostream || extras === null)
     return [];
   if (hidesStream(member)) return [];
+  if (extras.isUnpolled === true)
+    return [
+      concern(
+        'its agent cannot query the server, so its stream is unknown',
+        `if this lasts, see the agent's log on ${inProse(name)}`,
+      ),
+    ];
   const repoint = repointHint(keys, name, extras.upstream);
   if (repoint !== null) {
     const former = extras.upstream === null ? 'a former primary' : `the former primary ${extras.upstream}`;

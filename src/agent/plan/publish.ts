@@ -128,6 +128,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(heard.size === 0 ? {} : { heard }),
       ...(stoppedData === undefined ? {} : { stoppedData }),
       ...(absent === null ? {} : { absentSlots: absent }),
+      ...(fresh === null && answeringServer(view.local)?.role === 'standby' ? { isUnpolled: true } : {}),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },

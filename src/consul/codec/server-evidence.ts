@@ -3,6 +3,7 @@ import { type Heard, heardKinds, type StoppedData } from '../../domain/server-ev
 import {
   type Complain,
   countField,
+  flagField,
   describe,
   type JsonObject,
   lsnField,
@@ -13,9 +14,9 @@ import {
 } from './reading.ts';
 import { mapToJson, optionalLsnToJson, withoutNulls } from './writing.ts';
 
-type Evidence = Pick<MemberExtras, 'heard' | 'stoppedData' | 'absentSlots'>;
+type Evidence = Pick<MemberExtras, 'heard' | 'stoppedData' | 'absentSlots' | 'isUnpolled'>;
 
-/** `heard`, `stopped_data` and `absent_slots` in slotkeeper's part of a member key. */
+/** `heard`, `stopped_data`, `absent_slots` and `unpolled` in slotkeeper's part of a member key. */
 export function readEvidence(extras: JsonObject, complain: Complain): Evidence {
   const heard = readMap(objectField(extras, 'heard', complain, 'slotkeeper'), 'slotkeeper.heard', (value, _, place) => {
     const kind: Heard | undefined = heardKinds.find((each) => each === value);
@@ -28,6 +29,7 @@ export function readEvidence(extras: JsonObject, complain: Complain): Evidence {
     ...(heard.size === 0 ? {} : { heard }),
     ...(stoppedData === null ? {} : { stoppedData }),
     ...(absentSlots === null ? {} : { absentSlots }),
+    ...(flagField(extras, 'unpolled', complain, 'slotkeeper') === true ? { isUnpolled: true } : {}),
   };
 }
 
@@ -47,11 +49,12 @@ function readStoppedData(object: JsonObject | null, complain: Complain): Stopped
   };
 }
 
-export function evidenceToJson({ heard, stoppedData, absentSlots }: Evidence): JsonObject {
+export function evidenceToJson({ heard, stoppedData, absentSlots, isUnpolled }: Evidence): JsonObject {
   return withoutNulls({
     heard: heard === undefined ? null : mapToJson(heard, (kind) => kind),
     stopped_data: stoppedData === undefined ? null : stoppedDataToJson(stoppedData),
     absent_slots: absentSlots ?? null,
+    unpolled: isUnpolled ?? null,
   });
 }
 

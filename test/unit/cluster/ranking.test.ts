@@ -385,7 +385,9 @@ describe('the first three lines', () => {
 
   test('name every lost slot', () => {
     const status = aStatus();
-    const lost = new Map(['invoices', 'orders'].map((slot) => [slot, { from: end, why: 'it is missing', atWallMs: 0 }]));
+    const lost = new Map(
+      ['invoices', 'orders'].map((slot) => [slot, { from: end, why: 'it is missing', atWallMs: 0 }]),
+    );
     const keys = keysOf(
       { alpha: member('alpha', {}), beta: member('beta', {}) },
       {
@@ -412,7 +414,7 @@ test('a member key carries what was heard, and the stopped data', () => {
   const complain = (): never => expect.fail('the key is readable');
   for (const one of [
     hearing('wal'),
-    standby({}, { absentSlots: 0 }),
+    standby({}, { absentSlots: 0, isUnpolled: true }),
     stopped(),
     stopped({ role: null, timeline: null, end: null }),
   ])

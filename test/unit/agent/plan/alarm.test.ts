@@ -109,6 +109,7 @@ describe('a finding is urgent', () => {
   const alpha = aMember('alpha');
   const beta = aMember('beta');
   const cutOff = aMember('beta', { replicationState: null });
+  const unqueried = { ...cutOff, extras: { ...cutOff.extras!, isUnpolled: true } } as const;
   const stopped = aMember('alpha', { state: 'stopped' });
   const unpolled = aMember('alpha', { role: 'uninitialized', state: 'starting' });
   const roster = aKey(new Map(['alpha', 'beta'].map((name) => [name, { connUrl: null, lastSeenWallMs: null }])));
@@ -119,6 +120,7 @@ describe('a finding is urgent', () => {
     [true, "the leader's server has stopped", { alpha: stopped, beta }, {}],
     [true, 'the primary is gone', { beta: cutOff }, { leader: null }],
     [true, 'a new agent finds its primary down', { alpha: unpolled, beta: cutOff }, { leader: null }],
+    [false, "the only standby's last poll has failed", { alpha, beta: unqueried }, {}],
     [false, "only the primary's agent is gone", { beta }, { leader: null }],
     [false, 'its new agent has not polled it yet', { alpha: unpolled, beta }, { leader: null }],
     [false, 'its new agent has kept the leader key', { alpha: unpolled, beta }, {}],
