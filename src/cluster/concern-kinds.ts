@@ -2,6 +2,8 @@ import { type AlertKind, kindOfProblem } from '../domain/alert-kind.ts';
 import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import type { Concern, Subject } from './concern.ts';
 import { isUnpolledPrimary } from './failover-concerns.ts';
+import { requestIn } from './handover.ts';
+import { currentStatus, promotesItself } from './members.ts';
 
 type KindOf = (concern: Concern, keys: ClusterKeys) => AlertKind;
 
@@ -33,12 +35,22 @@ const subjectKinds: Readonly<Record<Subject, AlertKind | KindOf>> = {
   'slots at risk': 'transient',
   status: 'transient',
   stream: 'transient',
-  // The first sign of a dead primary.
-  streams: 'harm',
+  // The first sign of a dead primary. A new leader, which has not published its slots, is still waiting for its standbys.
+  streams: (_concern, keys) => (currentStatus(keys) === null ? 'transient' : 'harm'),
 };
+
+/** What a switchover has in common with a dead primary. */
+const ofHandover: ReadonlySet<string> = new Set<Subject>(['leader', 'server', 'streams']);
+
+/** The keys have no clock, so they cannot tell whether a scheduled switchover has begun. */
+function isSwitchingOver(keys: ClusterKeys): boolean {
+  const request = requestIn(keys);
+  return request !== null && request.leader !== null && request.scheduledAt === null && promotesItself(keys);
+}
 
 export function kindOfConcern(concern: Concern, keys: ClusterKeys): AlertKind {
   if (concern.isReported === true) return kindOfProblem(concern.subject);
+  if (ofHandover.has(concern.subject) && isSwitchingOver(keys)) return 'transient';
   const kind = subjectKinds[concern.subject as Subject];
   return typeof kind === 'function' ? kind(concern, keys) : kind;
 }

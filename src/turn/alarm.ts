@@ -2,8 +2,12 @@ import type { CheckState } from '../domain/service.ts';
 
 /** The recent past of one thing that is wrong, or was. */
 export interface Occurrence {
-  /** When it began each time, oldest first. */
-  readonly beganAtMs: readonly number[];
+  /** When it began this time. Each short break moves that forward, so that it lasts only if it is present most of the time. */
+  readonly sinceMs: number;
+  /** When it was counted as having returned, oldest first. */
+  readonly countedAtMs: readonly number[];
+  /** It has been counted this time. */
+  readonly isCounted: boolean;
   /** Null = it is present. */
   readonly endedAtMs: number | null;
   /** It has lasted or returned often enough to raise an alert. */

@@ -20,8 +20,9 @@ export const lastingMs = 30_000;
 const briefMs = 5_000;
 /** The break that ends what has raised an alert. It covers the time in which a restarted agent finds its problems again. */
 const curedAfterMs = 60_000;
-/** A state keeps returning if it begins this often in `returnsWithinMs`. */
+/** A state keeps returning if it lasts `countsAfterMs` this often in `returnsWithinMs`. A new slot is copied sooner. */
 const returns = 4;
+const countsAfterMs = 2_000;
 const returnsWithinMs = 600_000;
 /** The limit for a series of different states, none of which lasts. */
 const longestSeriesMs = 120_000;
@@ -75,12 +76,20 @@ function occurrencesAfter(
 }
 
 function whilePresent(known: Occurrence | undefined, nowMs: number): Occurrence {
-  if (known === undefined) return { beganAtMs: [nowMs], endedAtMs: null, isDue: false };
-  const absentMs = nowMs - (known.endedAtMs ?? nowMs);
-  if (absentMs < (known.isDue ? curedAfterMs : briefMs)) {
-    const hasLasted = nowMs - (known.beganAtMs.at(-1) ?? nowMs) >= lastingMs;
-    return { ...known, endedAtMs: null, isDue: known.isDue || hasLasted };
-  }
-  const beganAtMs = [...known.beganAtMs.filter((atMs) => nowMs - atMs < returnsWithinMs), nowMs];
-  return { beganAtMs, endedAtMs: null, isDue: beganAtMs.length >= returns };
+  const present = resumed(known, nowMs);
+  const lastedMs = nowMs - present.sinceMs;
+  if (present.isCounted || lastedMs < countsAfterMs)
+    return { ...present, isDue: present.isDue || lastedMs >= lastingMs };
+  const countedAtMs = [...present.countedAtMs.filter((atMs) => nowMs - atMs < returnsWithinMs), nowMs];
+  const isDue = present.isDue || lastedMs >= lastingMs || countedAtMs.length >= returns;
+  return { ...present, countedAtMs, isCounted: true, isDue };
+}
+
+/** Continues the occurrence after a short break, or begins a new one. */
+function resumed(known: Occurrence | undefined, nowMs: number): Occurrence {
+  const absentMs = nowMs - (known?.endedAtMs ?? nowMs);
+  if (known === undefined || absentMs >= (known.isDue ? curedAfterMs : briefMs))
+    return { sinceMs: nowMs, countedAtMs: known?.countedAtMs ?? [], isCounted: false, endedAtMs: null, isDue: false };
+  // The break does not count, and it cancels as much of the time before it.
+  return { ...known, sinceMs: Math.min(nowMs, known.sinceMs + 2 * absentMs), endedAtMs: null };
 }

@@ -8,6 +8,7 @@ import type { Tenure } from '../../../../src/domain/records.ts';
 import type { CheckState } from '../../../../src/domain/service.ts';
 import { alertRules } from '../../../../src/report/monitoring/alerts.ts';
 import { type Alarm, noAlarm } from '../../../../src/turn/alarm.ts';
+import { aBid, aRequest } from '../../../support/lead.ts';
 import { withKeys } from '../../../support/situations.ts';
 import { aKey, aMember, sessionOf } from '../../../support/turns.ts';
 
@@ -62,15 +63,23 @@ describe('the alarm', () => {
       ],
       '0 critical, 2 warning',
     ],
-    ['a short break', [[28, slot], [2], [1, slot]], '0 brief, 5 pending, 28 passing, 30 warning'],
+    ['a short break', [[28, slot], [2], [5, slot]], '0 brief, 5 pending, 28 passing, 30 brief, 34 warning'],
     ['an alert that returns', [[31, slot], [20], [1, slot]], '0 brief, 5 pending, 30 warning, 31 passing, 51 warning'],
   ])('with %s', ([, phases, changes]) => {
     expect(changesIn(phases)).toBe(changes);
   });
 
   test('is raised by the fourth return within ten minutes', () => {
-    expect(changesIn(repeated(4, [1, slot], [59]))).toMatch(/121 passing, 180 warning, 181 passing$/);
-    expect(changesIn(repeated(10, [1, slot], [299]))).not.toContain('warning');
+    expect(changesIn(repeated(4, [3, slot], [57]))).toMatch(/123 passing, 180 brief, 182 warning, 183 passing$/);
+    expect(changesIn(repeated(10, [3, slot], [297]))).not.toContain('warning');
+  });
+
+  test.for([2, 10])('is not raised by a job whose slot is unprotected for a second, with breaks of %i s', (seconds) => {
+    expect(changesIn(repeated(100, [1, slot], [seconds]))).not.toContain('warning');
+  });
+
+  test('is raised by a state that is present most of the time', () => {
+    expect(changesIn(repeated(12, [4, slot], [1]))).toContain('warning');
   });
 
   test('is raised by an endless series of states', () => {
@@ -112,6 +121,8 @@ describe('a finding is urgent', () => {
   const unqueried = { ...cutOff, extras: { ...cutOff.extras!, isUnpolled: true } } as const;
   const stopped = aMember('alpha', { state: 'stopped' });
   const unpolled = aMember('alpha', { role: 'uninitialized', state: 'starting' });
+  const request = (scheduledAt: string | null) => aRequest({ leader: 'alpha', candidate: 'beta', scheduledAt });
+  const bidding = { ...cutOff, extras: { ...cutOff.extras!, bid: aBid() } };
   const roster = aKey(new Map(['alpha', 'beta'].map((name) => [name, { connUrl: null, lastSeenWallMs: null }])));
   const leaderHistory = aKey([{ leader: 'alpha' } as Tenure]);
 
@@ -121,6 +132,14 @@ describe('a finding is urgent', () => {
     [true, 'the primary is gone', { beta: cutOff }, { leader: null }],
     [true, 'a new agent finds its primary down', { alpha: unpolled, beta: cutOff }, { leader: null }],
     [false, "the only standby's last poll has failed", { alpha, beta: unqueried }, {}],
+    [false, 'a switchover has stopped the leader', { alpha: stopped, beta: bidding }, { failover: request(null) }],
+    [
+      true,
+      'a switchover is only scheduled',
+      { alpha: stopped, beta: bidding },
+      { failover: request('2099-01-01T00:00:00Z') },
+    ],
+    [false, 'no standby streams from a new leader yet', { alpha, beta: cutOff }, { status: null }],
     [false, "only the primary's agent is gone", { beta }, { leader: null }],
     [false, 'its new agent has not polled it yet', { alpha: unpolled, beta }, { leader: null }],
     [false, 'its new agent has kept the leader key', { alpha: unpolled, beta }, {}],
