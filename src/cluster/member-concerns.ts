@@ -153,7 +153,7 @@ function serverFix(keys: ClusterKeys, name: string, { role, extras }: Member): A
   return isStoppedFormerPrimary(keys, name) ? check + former : check;
 }
 
-function reportedConcern(member: string, code: string): Concern {
+export function reportedConcern(member: string, code: string): Concern {
   return { member, subject: code, state: 'error', found: code, fix: null, code, isReported: true };
 }
 

@@ -2,7 +2,7 @@ import { onceForEachPair } from '../../base/once.ts';
 import { printable } from '../../base/printable.ts';
 import { redact } from '../../base/redact.ts';
 import type { Assessment, ClusterHealth } from '../../cluster/assessment.ts';
-import { verdictConcerns } from '../../cluster/member-concerns.ts';
+import { reportedConcern, verdictConcerns } from '../../cluster/member-concerns.ts';
 import type { Outlook } from '../../cluster/outlook.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
 import { checkStateOf, checkStatusOf, fitted, worstStatus } from '../../domain/check.ts';
@@ -58,8 +58,12 @@ export function wantedCheck(view: View, problems: readonly Problem[]): CheckStat
     all.filter((line) => !headline.includes(`${line}.`)),
     longestProblems,
   );
-  const summary = summaryOf(assessment, 'Run `slotkeeper status` for the hint');
-  const heading = health === 'ok' ? [...lines, ...headline] : [...new Set([...summary, ...headline]), ...lines];
+  // A handler gets the first text of an alert, which can precede this member's key.
+  const ownConcerns = [...ofSlots, ...problems.map(({ code }) => reportedConcern(name, code))];
+  const known = health === 'ok' ? { ...assessment, health: 'warning' as const, concerns: ownConcerns } : assessment;
+  const summary = summaryOf(known, 'Run `slotkeeper status` for the hint');
+  const heading =
+    health === 'ok' ? [...summary, ...lines, ...headline] : [...new Set([...summary, ...headline]), ...lines];
   // Without a leader a standby may have no verdicts, which does not mean that it has no slots.
   const verdicts = ownVerdictsIn(view.consul.keys, name, view.verdicts);
   const isSilentOnSlots = verdicts.length === 0 && outlook.leader === null;

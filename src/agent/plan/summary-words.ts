@@ -147,15 +147,22 @@ function serverOf({ member }: Step): string {
 /** A hint is given whole or not at all, because its conditions and its risk make it safe. */
 function concernSummary(worst: Concern, assessment: Assessment): Summary {
   const { fix } = worst;
-  const action = fix === null ? null : capitalized(textOf(fix)).replace(/\.$/, '');
+  const whole = fix === null ? null : capitalized(textOf(fix)).replace(/\.$/, '');
+  const action = worst.subject === 'loss' ? lossAction(fix) : whole;
   return { happened: problemText(worst), cost: concernCost(worst, assessment), action };
+}
+
+function lossAction(fix: Advice | null): string | null {
+  const acknowledgement = stepsOf(fix).find(({ name }) => name === 'acknowledgeLoss');
+  return acknowledgement === undefined ? null : `After the repair, ${wordsOfStep(acknowledgement)}`;
 }
 
 function problemText(concern: Concern): string {
   const meaning = concern.isReported === true ? meaningInRunbook(concern.subject) : null;
   const whole = meaning === null ? concernText(concern) : `${concern.member ?? 'cluster'}: ${meaning}`;
   if (wordsIn(whole).length <= mostWordsOfProblem) return whole;
-  const [clause = ''] = whole.split(/; | \(/);
+  // The count of a member's ready slots does not say what is wrong.
+  const [clause = ''] = whole.replace(/\d+ of \d+ slots? ready; /, '').split(/; | \(/);
   const words = wordsIn(clause);
   return words.length <= mostWordsOfProblem ? clause : `${words.slice(0, mostWordsOfProblem).join(' ')} ..`;
 }
@@ -164,6 +171,9 @@ function concernCost({ member, subject, code }: Concern, { outlook, concerns }: 
   if (subject === 'server' && member === outlook.leader) return 'It is the primary, so clients may be unable to write';
   if (subject === 'loss') return "The consumer's data is incomplete until you repair it";
   if (code === 'changes_lost' || code === 'table_sync_lost') return lostSlotsCost(concerns);
+  if (code === 'slot_predates_publication') return 'Its consumer gets no changes until you act';
+  if (subject === 'streams' || subject === 'leader_host_failed') return 'If the primary is down, clients cannot write';
+  if (subject === 'pause') return 'If the primary failed now, no standby would take over';
   const { successor, slots, slotsUnknown, lacks, reason, promotes } = outlook;
   if (reason?.code === 'already_promoted') return 'Clients may still be sent to the former primary';
   if (successor === null)

@@ -216,7 +216,11 @@ test.for<[string | null, string, string]>([
 });
 
 test.for([
-  ['alpha', 'warning', /^beta: leader_host_failed: .*\nIf the primary/],
+  [
+    'alpha',
+    'warning',
+    /^beta: Consul cannot reach .*\n.*cannot write.\n.*\nbeta: leader_host_failed: .*\nIf the primary/,
+  ],
   ['gamma', 'passing', /^If the primary/],
 ] as const)('a failed host counts only while it is that of the leader: %s', ([subject, status, text]) => {
   const problem = { code: 'leader_host_failed', subject, severity: 'warning', what: 'it failed', fix: null } as const;

@@ -232,7 +232,7 @@ describe('this server', () => {
 
 describe('the cluster', () => {
   it.each([
-    [{ leader: null }, { subject: 'leader', state: 'error' }],
+    [{ leader: null }, { subject: 'leader', state: 'warning' }],
     [{ status: null }, { subject: 'status', state: 'error', found: 'alpha has not published its slots' }],
     [
       { config: null, configText: null },
