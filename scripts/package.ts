@@ -121,6 +121,7 @@ async function layOut(tree: string, arch: Arch): Promise<void> {
   await put(tree, 'usr/lib/slotkeeper/service-hook', await part('service-hook'), 0o755);
   await put(tree, 'usr/lib/slotkeeper/validate-running.js', await part('validate-running.js'));
   await put(tree, 'usr/lib/systemd/system/slotkeeper.service', await part('slotkeeper.service'));
+  await put(tree, 'usr/lib/systemd/system/slotkeeper-connect.service', await part('slotkeeper-connect.service'));
   await put(tree, 'usr/share/polkit-1/rules.d/slotkeeper.rules', await part('slotkeeper.rules'));
   await put(tree, 'etc/slotkeeper/slotkeeper.yml', await part('slotkeeper.yml'));
   await put(tree, 'usr/share/man/man1/slotkeeper.1.gz', gzipSync(await manPage(version, summary), { level: 9 }));

@@ -24,6 +24,7 @@ cp -a %{given_tree}/. %{buildroot}
 /usr/bin/slotkeeper
 /usr/lib/slotkeeper
 /usr/lib/systemd/system/slotkeeper.service
+/usr/lib/systemd/system/slotkeeper-connect.service
 /usr/share/bash-completion/completions/slotkeeper
 /usr/share/polkit-1/rules.d/slotkeeper.rules
 %doc /usr/share/doc/slotkeeper

@@ -1,6 +1,8 @@
 import { failsafeLeaderIn } from '../../cluster/failsafe-leader.ts';
+import { seesNoKeys } from '../../cluster/members.ts';
 import type { HostPort } from '../../config/address.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { sentenceOf } from '../../domain/reason.ts';
 import { parseUrl } from '../../domain/url.ts';
 
 /** A member's server, as clients reach it. */
@@ -60,13 +62,17 @@ function toPrimary(keys: ClusterKeys): Direction {
   if (failsafe !== null) return { to: [failsafe], stays: (open) => isSame(open, failsafe), why: null };
   // Without a leader, an open connection leads to the last primary, or to no server at all. It stays open: an agent may
   // be restarted for an update while its server runs on.
-  if (leader === null) return { to: [], stays: () => true, why: 'the cluster has no leader' };
+  if (leader === null) return { to: [], stays: () => true, why: whyNoLeader(keys) };
   const destination = destinationOf(keys, leader);
   const why =
     destination === null ? `${leader} is the leader, but its key contains no server address` : closed(keys, leader);
   const stays = (open: Destination): boolean =>
     open.member === leader && (destination === null || isSame(open, destination));
   return { to: destination === null || why !== null ? [] : [destination], stays, why };
+}
+
+function whyNoLeader(keys: ClusterKeys): string {
+  return seesNoKeys(keys) ? sentenceOf({ code: 'no_keys' }) : 'the cluster has no leader';
 }
 
 /** Why the leader does not accept writes yet; null = it does. */

@@ -63,6 +63,10 @@ describe('to the primary', () => {
     expect(shown(none)).toEqual({ to: [], why: 'the cluster has no leader', stay: ['alpha', 'beta'] });
   });
 
+  test('nobody without keys, for which the token or the scope is the likely cause', () => {
+    expect(shown([]).why).toMatch(/token.*scope/);
+  });
+
   test('nobody in a standby cluster', () => {
     const { to, why } = shown([leader('alpha'), member('alpha', { role: 'standby_leader' })]);
     expect({ to, why }).toEqual({ to: [], why: 'alpha is the leader of a standby cluster, which has no primary' });
