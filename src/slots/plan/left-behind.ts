@@ -136,6 +136,9 @@ function physicalBecause(view: View, look: ServerLook, slot: PhysicalSlot): stri
   const isStale = !isAdvanced && isFromBeforePromotion(view, restartLsn, null);
   if ((holdsXmin(slot) || isStale) && isForMembersElsewhere(view, look, slot))
     return 'its member does not stream from this server';
+  const isLeftFromStandby = isStale && name === look.settings.primarySlotName;
+  if (isLeftFromStandby && usersOf(view.consul, view.self.name, name).length === 0)
+    return 'this server used that name as a standby, and nothing has moved the slot since its promotion';
   return holdsXmin(slot) && isStale ? 'it has not moved since the last promotion' : null;
 }
 

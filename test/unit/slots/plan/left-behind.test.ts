@@ -99,6 +99,14 @@ describe('what the agent may not touch', () => {
   });
 });
 
+test('an unused slot with the name through which the primary once streamed is reported, although it is declared', () => {
+  const view = viewWith(unused('standby_a'), { on: 'alpha', config: declaring('standby_a'), leaderSlot: 'standby_a' });
+  const look = { ...view.local.look!, settings: { ...view.local.look!.settings, primarySlotName: 'standby_a' } };
+  expect(plan({ ...view, local: { ...view.local, look } }).problems.map(({ code }) => code)).toContain(
+    'slot_left_behind',
+  );
+});
+
 test("a forgotten member's slot that blocks VACUUM on the primary is reported, unlike that of a member that is down", () => {
   const reported = (name: string) => {
     const slot = unused(name, { restartLsn: 0x4800n, xmin: 700 });
