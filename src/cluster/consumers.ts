@@ -29,6 +29,11 @@ export function endangeredConsumersIn(keys: ClusterKeys): readonly Consumer[] {
   return consumersAmong(keys, limited).filter(isNearInvalidation);
 }
 
+/** The slots whose consumers would hold up a shutdown of the primary. */
+export function stalledConsumersIn(keys: ClusterKeys): readonly string[] {
+  return consumersIn(keys).flatMap(({ slot, isStalled }) => (isStalled === true ? [slot] : []));
+}
+
 type Reports = ReadonlyMap<string, ConsumerReport>;
 
 const limited = onceForEach(

@@ -14,6 +14,8 @@ export interface ConsumerReport {
   readonly invalidAt: Lsn | null;
   /** Bytes per second by which the slot approaches that limit; 0 = it does not, or that is not known yet. */
   readonly growth: number;
+  /** It is connected and behind, but has confirmed nothing for a while. A fast shutdown of the primary waits for it. */
+  readonly isStalled?: true;
 }
 
 /** The end of the WAL and the restart positions of the logical slots at one moment. */
@@ -54,7 +56,7 @@ export interface ConsumerWatch {
   readonly reports: ReadonlyMap<string, ConsumerReport>;
   /** Oldest first. */
   readonly samples: readonly RetentionSample[];
-  /** Empty without `max_slot_wal_keep_size`. */
+  /** Of the slots that have a connected consumer or a limit on their WAL. */
   readonly stalls: ReadonlyMap<string, Stall>;
   /** The WAL that this server skipped when it became the primary; null = none is known. */
   readonly skipped: { readonly from: Lsn; readonly to: Lsn } | null;

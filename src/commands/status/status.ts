@@ -5,6 +5,7 @@ import { listed } from '../../base/listed.ts';
 import { summaryOf } from '../../agent/plan/summary-words.ts';
 import { printable } from '../../base/printable.ts';
 import { assess, concernsBesideOutlook } from '../../cluster/assessment.ts';
+import { stalledConsumersIn } from '../../cluster/consumers.ts';
 import { type Outlook, withoutConsul } from '../../cluster/outlook.ts';
 import { isHarmless, onlyStalls, type SlotOutcome } from '../../cluster/slot-outlook.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
@@ -114,6 +115,7 @@ export function statusLines({ keys, wrong, members }: Status, fitting: Fitting):
     ),
     ...(health === 'unknown' ? [] : memberTable(keys, members, outlook, fitting)),
     ...slotTable(outlook, fitting),
+    ...stalledLines(keys, fitting),
     ...failoverLines(keys, fitting),
   ];
 }
@@ -160,6 +162,15 @@ function partOf(name: string, { leader, promotes, successor, orElse, reason, sta
   const unfit = standbys.find(({ member }) => member === name)?.unfit ?? null;
   if (unfit !== null) return { text: sentenceOf(unfit), colour: 'yellow' };
   return reason === null ? 'could take over' : 'does not take over';
+}
+
+/** A paused consumer is no problem until the primary is stopped. */
+function stalledLines(keys: ClusterKeys, fitting: Fitting): readonly string[] {
+  const slots = stalledConsumersIn(keys);
+  if (slots.length === 0) return [];
+  const names = listed(slots, 'and', mostNamesInRow);
+  const text = `Connected, but confirming nothing: the ${slots.length === 1 ? 'consumer' : 'consumers'} of ${names}. That would hold up a shutdown of the primary.`;
+  return noteLines('', text, fitting);
 }
 
 const mostFailovers = 3;

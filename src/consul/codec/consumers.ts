@@ -18,6 +18,8 @@ import { mapToJson, optionalLsnToJson } from './writing.ts';
 
 /** Each report is an array in this order. With field names, 1,000 reports would not fit beside the rest of the key. */
 const fields = ['connected', 'since_ms', 'since_exact', 'invalid_at', 'growth', 'client_addr', 'application_name'];
+/** It follows the others, and only if it is true. */
+const stalledAt = fields.length;
 
 /** The field `consumers` of a member key's `slotkeeper` object. Reports that cannot be read are left out. */
 export function readConsumers(extras: JsonObject, complain: Complain): ReadonlyMap<string, ConsumerReport> {
@@ -44,6 +46,7 @@ function readReport(value: Json, complain: Complain, place: string): ConsumerRep
     growth: countField(object, 'growth', [0, Number.MAX_SAFE_INTEGER], complain, place) ?? 0,
     clientAddress: textField(object, 'client_addr', complain, place),
     applicationName: textField(object, 'application_name', complain, place),
+    ...(values[stalledAt] === true ? { isStalled: true } : {}),
   };
 }
 
@@ -56,5 +59,6 @@ export function consumersToJson(reports: ReadonlyMap<string, ConsumerReport>): J
     report.growth,
     report.clientAddress,
     report.applicationName,
+    ...(report.isStalled === true ? [true] : []),
   ]);
 }

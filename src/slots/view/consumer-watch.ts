@@ -47,20 +47,22 @@ export function consumerWatchAfterLook(view: View, look: ServerLook): ConsumerWa
     const known = before?.reports.get(slot.name);
     const connection = connectionOf(known, clients.get(slot.name), moment);
     const invalidAt = invalidationPoint(slot, look);
-    let growth = 0;
-    if (invalidAt !== null) {
-      const { confirmedFlushLsn: confirmed } = slot;
-      const earlier = before?.stalls.get(slot.name);
-      const isStalled = earlier?.confirmed === confirmed && isComparable(earlier) && (confirmed ?? 0n) < end;
-      const stall = isStalled ? earlier : { confirmed, atMs: view.nowMs, end };
-      stalls.set(slot.name, stall);
-      growth = Math.max(
-        growthOf(slot, connection.isConnected, samples, end, view.nowMs),
-        imminentGrowth(stall, samples, end, invalidAt, view.nowMs),
-      );
-    }
+    const { confirmedFlushLsn: confirmed } = slot;
+    const earlier = before?.stalls.get(slot.name);
+    const isStill = earlier?.confirmed === confirmed && isComparable(earlier) && (confirmed ?? 0n) < end;
+    const stall = isStill ? earlier : { confirmed, atMs: view.nowMs, end };
+    if (invalidAt !== null || connection.isConnected) stalls.set(slot.name, stall);
+    const growth =
+      invalidAt === null
+        ? 0
+        : Math.max(
+            growthOf(slot, connection.isConnected, samples, end, view.nowMs),
+            imminentGrowth(stall, samples, end, invalidAt, view.nowMs),
+          );
     const { isConnected, sinceWallMs, isSinceExact, clientAddress, applicationName } = connection;
-    const report = { invalidAt, growth, isConnected, sinceWallMs, isSinceExact, clientAddress, applicationName };
+    const usual = { invalidAt, growth, isConnected, sinceWallMs, isSinceExact, clientAddress, applicationName };
+    const isStalled = isConnected && view.nowMs - stall.atMs >= stepMs;
+    const report: ConsumerReport = isStalled ? { ...usual, isStalled } : usual;
     // Unchanged reports keep their objects, which makes later comparisons cheap.
     reports.set(slot.name, known !== undefined && equal(known, report) ? known : report);
   }
@@ -80,7 +82,7 @@ function skippedAfter(view: View, look: ServerLook, known: ConsumerWatch['skippe
   return last === null || last >= end ? known : { from: known?.from ?? last, to: end };
 }
 
-type Connection = Omit<ConsumerReport, 'invalidAt' | 'growth'>;
+type Connection = Omit<ConsumerReport, 'invalidAt' | 'growth' | 'isStalled'>;
 
 function connectionOf(
   known: Connection | undefined,

@@ -72,6 +72,16 @@ function published(view: View): ClusterKeys {
 }
 
 const consumerOf = (view: View): Consumer => consumersIn(published(view))[0]!;
+
+test.each([
+  [true, 'confirms nothing for a minute', () => ({ client: debezium })],
+  [undefined, 'keeps confirming', (second: number) => ({ client: debezium, restart: 17n * mib + BigInt(second) })],
+  [undefined, 'has confirmed everything', () => ({ client: debezium, restart: 20n * mib })],
+  [undefined, 'is not connected', () => ({})],
+])('a consumer is stalled (%s) if it %s', (isStalled, _what, primaryAt) => {
+  expect(consumerOf(during(65, (second) => ({ ...primaryAt(second), limit: null }))).isStalled).toBe(isStalled);
+});
+
 const writing = (second: number): bigint => 20n * mib + BigInt(second) * mib;
 
 describe('the connection', () => {
