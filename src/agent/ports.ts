@@ -225,7 +225,7 @@ export async function callbackUser({ managed, postgresql }: AgentConfig): Promis
   return serverUserOf(postgresql.dataDir, managed.postgresql.user);
 }
 
-function timeoutsOf({ postgresql }: AgentConfig): ServerTimeouts {
+export function timeoutsOf({ postgresql }: AgentConfig): ServerTimeouts {
   const controlMs = postgresql.pgCtlTimeoutSeconds * 1_000;
   return { ...defaultTimeouts, stopMs: controlMs, startMs: controlMs };
 }

@@ -83,6 +83,54 @@ export async function runCommandLine(
       ),
     )
     .command(
+      'demote [config]',
+      onlyIn(['observe'], 'Stop the local primary for a switchover, so that a standby has all of its WAL'),
+      (y) =>
+        jsonOption(configArgument(y))
+          .option('candidate', {
+            type: 'string',
+            requiresArg: true,
+            describe: 'The successor; by default the best standby',
+          })
+          .option('dry-run', {
+            type: 'boolean',
+            default: false,
+            describe: 'Only check the successor and the consumers',
+          })
+          .option('force', { type: 'boolean', default: false, describe: 'Continue although a check has failed' })
+          .example('$0 demote --candidate node2', 'Then run promote on node2, and rejoin here'),
+      run(async ({ config, ha, candidate, dryRun, force, json }) =>
+        (await import('./demote/demote.ts')).demote(
+          { ...(await fileOptions(config, ha)), candidate: candidate ?? null, dryRun, force, json },
+          terminal,
+        ),
+      ),
+    )
+    .command(
+      'rejoin [config]',
+      onlyIn(['observe'], 'Make the local server a streaming standby of the primary, with its slots'),
+      (y) =>
+        jsonOption(configArgument(y))
+          .option('rebuild', {
+            type: 'boolean',
+            default: false,
+            describe: 'Take a new base backup, and keep the present data aside',
+          })
+          .option('dry-run', {
+            type: 'boolean',
+            default: false,
+            describe: 'Only say what is needed, and what it discards',
+          })
+          .option('force', { type: 'boolean', default: false, describe: 'Do not ask before data is discarded' })
+          .example('$0 rejoin', 'After a promotion, on every other host'),
+      run(async ({ config, ha, rebuild, dryRun, force, json }) =>
+        (await import('./rejoin/rejoin.ts')).rejoin(
+          { ...(await fileOptions(config, ha)), rebuild, dryRun, force, json },
+          terminal,
+        ),
+      ),
+    )
+    .command(
       'drill [config]',
       'Rehearse a promotion of the local standby on a throw-away copy, and compare each slot with the primary',
       (y) =>

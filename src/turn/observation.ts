@@ -40,6 +40,8 @@ export type Observation = { readonly atMs: number; readonly wallMs: number } & (
   | { readonly kind: 'vitals'; readonly vitals: Vitals }
   | { readonly kind: 'timeline_history'; readonly timeline: number; readonly switches: readonly TimelineSwitch[] }
   | { readonly kind: 'ledger'; readonly ledger: Ledger }
+  /** The ledger's file after a start of a standby, in which `slotkeeper rejoin` may have entered slots. */
+  | { readonly kind: 'ledger_file'; readonly ledger: Ledger }
   /** What is on disk while no server runs there (`ha: manage`). */
   | { readonly kind: 'disk'; readonly startedAtMs: number; readonly disk: DiskState }
   /**

@@ -6,14 +6,7 @@ import type { SandboxMember } from '../sandbox/cluster.ts';
 import { timeoutMs, untilAllRun, untilLeads, untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
-import {
-  commandsOfPage,
-  inShellOf,
-  initdbDefaults,
-  makeByHand,
-  nodes,
-  replicationPassword,
-} from '../support/hand-made-cluster.ts';
+import { initdbDefaults, makeByHand, nodes, replicationPassword } from '../support/hand-made-cluster.ts';
 import { takeStep } from '../support/hints/follow.ts';
 
 interface Warning {
@@ -101,16 +94,13 @@ describe.each([15, 18])('a manual failover of a hand-made cluster on %i', { time
     const [node1, node2, node3] = [member('node1').server, member('node2').server, member('node3').server];
     await node2.untilReplayed(node1);
     await node3.untilReplayed(node1);
-    // The crash recovery before the rewind writes WAL that the new primary lacks.
     await node1.kill();
     await slotkeeper(member('node2'), 'promote');
-    const repoint = await commandsOfPage('Promote a standby', node2);
-    await inShellOf(node3, `psql -v ON_ERROR_STOP=1 '${node3.connUrl()}' <<'SQL'\n${repoint}\nSQL`);
+    await slotkeeper(member('node3'), 'rejoin');
     await untilLeads(cluster(), 'node2');
     await consumeUntilReady('node2', ['node3']);
 
-    await inShellOf(node1, await commandsOfPage('Rejoin the former primary', node2));
-    await node1.start();
+    await slotkeeper(member('node1'), 'rejoin', '--force');
     await consumeUntilReady('node2', ['node1', 'node3']);
     const streams = `select slot_name, usename from pg_stat_replication join pg_replication_slots on pid = active_pid
       where state = 'streaming' order by 1`;

@@ -224,7 +224,7 @@ describe('slotkeeper promote', { timeout: 4 * timeoutMs }, () => {
     expect(warnings.join('\n')).toMatch(/has \d+ kB more WAL than delta/);
     expect(at).toBeGreaterThan(ceiling);
     expect(printed).toContain('nothing committed');
-    expect(printed).toContain('point primary_conninfo of the other standbys');
+    expect(printed).toContain('run slotkeeper rejoin on every other host');
     await expect(slotkeeper(member('gamma'), 'promote')).rejects.toThrow(/beta is running as the primary/);
     await follow('beta', ['gamma', 'delta']);
     expect(await gaps()).toEqual([]);

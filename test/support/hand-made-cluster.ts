@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { emptyFolder, writeOwned } from '../sandbox/base-backup.ts';
 import type { MemberSpec } from '../sandbox/cluster.ts';
@@ -60,13 +59,4 @@ export async function makeByHand(cluster: ClusterUnderTest): Promise<string> {
     await server.start();
   }
   return passfile;
-}
-
-/** The indented commands in a section of `docs/failover.md`, with the real address of node2. */
-export async function commandsOfPage(heading: string, node2: PostgresServer): Promise<string> {
-  const page = await readFile(new URL('../../docs/failover.md', import.meta.url), 'utf8');
-  const section = page.split(/^#+ /m).find((text) => text.startsWith(heading)) ?? '';
-  const lines = section.split('\n').filter((line) => line.startsWith('       '));
-  if (lines.length === 0) throw new Error(`the page has no commands under "${heading}"`);
-  return lines.join('\n').replaceAll('host=node2 port=5432', `host=${node2.host} port=${node2.port}`);
 }

@@ -31,6 +31,7 @@ import { isSlotMove } from '../../slots/view/advances.ts';
 import type { Alarm } from '../../turn/alarm.ts';
 import { act, type Hold, hold, type Intent } from '../../turn/intent.ts';
 import { refusalOf, untouchableBecause } from '../../turn/refusal.ts';
+import { holdsLeader } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { nextAlarm } from './alarm.ts';
 import { withJointWrite } from './joint-write.ts';
@@ -151,10 +152,13 @@ const isSaved = onceForInputs(equal);
 
 /**
  * Never during a copy: it saves the ledger itself when the slots are in place. An older ledger written over that one would lose
- * the proof that a copied slot can be decoded.
+ * the proof that a copied slot can be decoded. Nor while a server is down that others start, because they may be replacing its data.
  */
 function planLedger(view: View): readonly Intent[] {
   if (view.ledger === null || isSaved(view.ledger, view.savedLedger) || view.running.has('server')) return [];
+  const { trouble } = view.local;
+  const isDown = trouble === 'not_running' || trouble === 'starting';
+  if (isDown && view.self.managed === null && !holdsLeader(view)) return [];
   return [act({ kind: 'save_ledger', ledger: view.ledger })];
 }
 

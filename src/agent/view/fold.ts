@@ -39,7 +39,13 @@ import { asPrimaryAfterDisk } from '../../slots/view/as-primary.ts';
 import { rememberClusterSlots } from '../../slots/view/cluster-slots.ts';
 import { withReadings } from '../../slots/view/final-positions.ts';
 import { rememberForeignGate } from '../../slots/view/foreign-gate.ts';
-import { ledgerAfterLook, ledgerAfterOutcome, withKeyedSlots, withMissingSlots } from '../../slots/view/ledger.ts';
+import {
+  ledgerAfterLook,
+  ledgerAfterOutcome,
+  withInstalledSlots,
+  withKeyedSlots,
+  withMissingSlots,
+} from '../../slots/view/ledger.ts';
 import { withLaterMoves } from '../../slots/view/moved-slots.ts';
 import { nativeAfterOutcome, rememberNative } from '../../slots/view/native-memory.ts';
 import { showsUndecodable } from '../../slots/view/reads.ts';
@@ -177,6 +183,8 @@ function learn(view: View, observation: Observation, decodeConfig: ConfigDecoder
         savedLedger: observation.ledger,
         memory: memoryAfterLedger(view, observation.ledger),
       });
+    case 'ledger_file':
+      return withInstalledSlots(view, observation.ledger);
     case 'batch':
       return withBatch(view, observation.parts, decodeConfig);
     case 'started':

@@ -27,7 +27,18 @@ import type { Glancing } from './rhythm.ts';
 type Undated<O> = O extends Observation ? Omit<O, 'atMs' | 'wallMs'> : never;
 export type LocalNews = Extract<
   Undated<Observation>,
-  { kind: 'look' | 'server_trouble' | 'vitals' | 'disk' | 'notes' | 'ledger' | 'timeline_history' | 'problem' }
+  {
+    kind:
+      | 'look'
+      | 'server_trouble'
+      | 'vitals'
+      | 'disk'
+      | 'notes'
+      | 'ledger'
+      | 'ledger_file'
+      | 'timeline_history'
+      | 'problem';
+  }
 >;
 
 /** What a look needs. */
@@ -51,6 +62,8 @@ export type Emit = (news: LocalNews) => void;
 export interface Remembered {
   /** The system identifier whose ledger was read; null = none yet. */
   ledgerOf: string | null;
+  /** When the server of the last poll was started; null = there was none. */
+  startedAtWallMs: number | null;
   /** The report of a damaged ledger, and when to withdraw it; null = there is none. */
   ledgerDamage: { readonly problem: Problem; readonly untilMs: number } | null;
   notesAreRead: boolean;
@@ -70,6 +83,7 @@ export interface Remembered {
 export function nothingRemembered(): Remembered {
   return {
     ledgerOf: null,
+    startedAtWallMs: null,
     ledgerDamage: null,
     notesAreRead: false,
     asPrimary: null,
@@ -122,6 +136,12 @@ export async function lookOnce(
   // Nothing may come between a look and its ledger. If the leader went then, the verdicts from before the ledger would stay.
   const isUnread = remembered.ledgerOf !== look.systemIdentifier;
   const ledger = isUnread ? await readLedger(place, remembered, look, emit, stop) : null;
+  const hasRestarted = remembered.startedAtWallMs !== look.startedAtWallMs;
+  remembered.startedAtWallMs = look.startedAtWallMs;
+  if (!isUnread && hasRestarted && managed === null && look.role === 'standby') {
+    const file = await answerOf(clock, stop, 'read the ledger', () => server.readLedger());
+    if (file.ok) emit({ kind: 'ledger_file', ledger: file.value });
+  }
   emit({ kind: 'look', startedAtMs, look });
   if (ledger !== null) emit({ kind: 'ledger', ledger });
   if (remembered.ledgerDamage !== null && startedAtMs >= remembered.ledgerDamage.untilMs) {

@@ -7,6 +7,7 @@ import { debianClusters, debianSetting, startsAtBoot } from '../../postgres/cont
 /** Where systemd finds the units that start at boot: the enabled ones, and those that Debian's generator adds for each cluster. */
 const generated = 'run/systemd/generator';
 const wantedIn = ['etc/systemd/system', generated];
+const unitFolders = ['etc/systemd/system', 'usr/lib/systemd/system', 'lib/systemd/system'];
 const unitName = /^postgresql(?:@(?<major>[^-]+)-(?<cluster>.+)|[@-]?\d+)\.service$/;
 
 /**
@@ -31,6 +32,15 @@ export async function bootUnits(dataDir: string, root = '/'): Promise<readonly s
     }
   }
   return [...found].sort();
+}
+
+/** The units that name this data directory, also those that are not enabled. */
+export async function unitsStarting(dataDir: string, root = '/'): Promise<readonly string[]> {
+  const names = (await Promise.all(unitFolders.map((folder) => namesIn(join(root, folder))))).flat();
+  const found: string[] = [];
+  for (const name of new Set(names.filter((each) => /[^@]\.service$/.test(each))))
+    if (startsServerOn(dataDir, await unitText(name, root))) found.push(name);
+  return found.sort();
 }
 
 export function bootUnitFinding(member: string, unit: string): Finding {
@@ -67,7 +77,7 @@ function startsServerOn(dataDir: string, text: string): boolean {
 async function unitText(name: string, root: string): Promise<string> {
   const additions = join(root, 'etc/systemd/system', `${name}.d`);
   const paths = [
-    ...['etc', 'usr/lib', 'lib'].map((folder) => join(root, folder, 'systemd/system', name)),
+    ...unitFolders.map((folder) => join(root, folder, name)),
     ...(await namesIn(additions)).map((file) => join(additions, file)),
   ];
   return (await Promise.all(paths.map((path) => readFile(path, 'utf8').catch(() => '')))).join('\n');

@@ -29,7 +29,7 @@ export interface Here {
   readonly look: ServerLook;
 }
 
-interface Target {
+export interface Target {
   /** The member's name, or the address of an upstream that is no known member. */
   readonly name: string;
   readonly address: UrlAddress;
@@ -71,7 +71,7 @@ function isSilent(answer: ServerAnswer | undefined): boolean {
   return answer?.kind === 'none' || answer?.kind === 'mute';
 }
 
-function membersBeside(keys: ClusterKeys, self: string): readonly Target[] {
+export function membersBeside(keys: ClusterKeys, self: string): readonly Target[] {
   const present = [...keys.members].map(([name, key]) => ({ name, address: addressOf(key) }));
   const missing = missingMembersIn(keys).map(({ name, connUrl }) => ({ name, address: parseUrl(connUrl ?? '') }));
   return [...present, ...missing].flatMap(({ name, address }) =>

@@ -46,8 +46,7 @@ const requestWithinMs = 5_000;
 /** How long a signal is deferred once the promotion has been requested. */
 const deferredMs = 30_000;
 
-const nextSteps =
-  'Next, point primary_conninfo of the other standbys to this server, and run slotkeeper slots --history.';
+const nextSteps = 'Next, run slotkeeper rejoin on every other host, and slotkeeper slots --history.';
 
 /** Promotes the local standby or, with `prepare`, guards the caller's promotion of it. Throws if it is not promoted. */
 export async function promoteStandby(options: Options, terminal: Terminal): Promise<void> {

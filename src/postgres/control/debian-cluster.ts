@@ -12,6 +12,12 @@ const mark = 'manual # managed by slotkeeper, was: ';
 const unmarkedMode = /^[ \t]*(auto|manual)[ \t]*(?:#(?! managed by slotkeeper).*)?$/m;
 const markedMode = new RegExp(`^${mark}(auto|manual)$`, 'm');
 
+/** The cluster whose configuration is in this folder; null = the folder is not one of Debian's. */
+export function debianClusterIn(configDir: string): { readonly major: string; readonly cluster: string } | null {
+  const [, major, cluster] = /^\/etc\/postgresql\/([^/]+)\/([^/]+)$/.exec(configDir) ?? [];
+  return major === undefined || cluster === undefined ? null : { major, cluster };
+}
+
 /** A path that Debian's own lines in a cluster's configuration set; null = they do not, or cannot be read. */
 export async function debianSetting(folder: string, name: string): Promise<string | null> {
   const texts = await Promise.all(

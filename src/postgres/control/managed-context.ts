@@ -15,6 +15,8 @@ export interface ManagedContext {
   readonly user: ServerUser;
   /** Configuration files are written by one work at a time. */
   readonly alone: InTurn;
+  /** An operator's command in the default mode. The whole configuration is the host's own, and no data that was moved aside is deleted. */
+  readonly isUnmanaged?: true;
   /** Absent = nothing polls the server. */
   readonly session?: SharedSession;
   /** Sets how the running copy is measured from now on. Absent = nobody asks. */

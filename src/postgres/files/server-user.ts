@@ -35,6 +35,12 @@ export async function serverUserOf(dataDir: string, wanted: string | null): Prom
   );
 }
 
+/** The account of this process. */
+export async function ownAccount(): Promise<Account> {
+  const { uid, gid } = privateOwnership(null);
+  return (await accountNamed(String(uid))) ?? { uid, gid, name: null, home: null };
+}
+
 /** Files beside the data directory: nobody but the server reads them. */
 export function privateOwnership(user: ServerUser): Ownership {
   const { uid, gid } = user ?? { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };

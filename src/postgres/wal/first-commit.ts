@@ -11,6 +11,10 @@ const resources = { transaction: 1, logicalMessage: 21 } as const;
 /** COMMIT, PREPARE, COMMIT PREPARED and ROLLBACK PREPARED: consumers with `two_phase` receive all four. */
 const deliveredInfos: readonly number[] = [0x00, 0x10, 0x30, 0x40];
 
+/** COMMIT and COMMIT PREPARED. */
+export const isCommit: RecordKind = (resource, info) =>
+  resource === resources.transaction && [0x00, 0x30].includes(info & 0x70);
+
 const delivered: RecordKind = (resource, info) =>
   resource === resources.logicalMessage || (resource === resources.transaction && deliveredInfos.includes(info & 0x70));
 

@@ -5,9 +5,11 @@ import type { WalSource } from './wal-source.ts';
 /** The WAL is missing at a position, or does not continue the records before it. */
 export class UnreadableWal extends Error {
   override readonly name = 'UnreadableWal';
+  readonly lsn: Lsn;
 
   constructor(lsn: Lsn) {
     super(`the WAL at ${formatLsn(lsn)} is missing or invalid`);
+    this.lsn = lsn;
   }
 }
 

@@ -122,6 +122,25 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
   });
 }
 
+/** Takes over the slots that `slotkeeper rejoin` has installed. Such an entry has no identity, because no agent has seen its slot. */
+export function withInstalledSlots(view: View, file: Ledger): View {
+  const { ledger, savedLedger, memory } = view;
+  if (ledger === null) return view;
+  const installed = [...file.slots].filter(
+    ([name, slot]) => slot.identity === null && slot.decodable && !equal(slot, savedLedger?.slots.get(name)),
+  );
+  const memories = new Map(memory.slots);
+  for (const [name] of installed) memories.delete(name);
+  const clusterSlots = [...new Set([...(ledger.clusterSlots ?? []), ...installed.map(([name]) => name)])].sort();
+  const merged = { ...ledger, slots: new Map([...ledger.slots, ...installed]), clusterSlots };
+  return {
+    ...view,
+    ledger: installed.length === 0 ? ledger : merged,
+    savedLedger: file,
+    memory: { ...memory, slots: memories },
+  };
+}
+
 /** Keeps `Ledger.keyedSlots` equal to what Consul has. */
 export function withKeyedSlots(view: View): View {
   const { keys } = view.consul;

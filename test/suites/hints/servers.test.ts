@@ -8,7 +8,7 @@ import { timeoutMs, untilLeads, untilProblem, untilReady, untilSlots } from '../
 import { memberSlots, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { drill } from '../../support/drill/command.ts';
 import { damageSegment } from '../../support/drill/damaged-segment.ts';
-import { commandsOfPage, inShellOf, nodes } from '../../support/hand-made-cluster.ts';
+import { inShellOf, nodes } from '../../support/hand-made-cluster.ts';
 import { followHint } from '../../support/hints/follow.ts';
 import { untilProtected } from '../../support/hints/protected.ts';
 import { forgetUndelivered, markRow, orders } from '../../support/hints/rows.ts';
@@ -66,10 +66,9 @@ describe('hints that start, stop, promote or rebuild a server, with ha: observe'
     await untilLeads(cluster(), 'node2');
   });
 
-  test('the stopped former primary is rejoined by the steps in the manual', async () => {
+  test('the stopped former primary is rejoined by the command in the manual', async () => {
     const rejoin = async (): Promise<void> => {
-      await inShellOf(node1().server, await commandsOfPage('Rejoin the former primary', node2().server));
-      await node1().server.start();
+      await slotkeeper(node1(), 'rejoin', '--force');
     };
     await followHint(cluster(), { steps: ['rejoin'], at: 'node1', ...stopped, take: { rejoin } });
     await untilProtected(cluster(), 'node2', 'node1');

@@ -1,6 +1,7 @@
 import { lstat, readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { storedFiles } from '../../../domain/stored-files.ts';
+import { debianClusterIn } from '../../../postgres/control/debian-cluster.ts';
 import { replaceFile } from '../../../postgres/files/durable-file.ts';
 import { exists } from '../../../postgres/files/exists.ts';
 import { lastStartOn } from '../../../postgres/files/last-start.ts';
@@ -55,6 +56,17 @@ async function configurationOf(place: Place, given: string | null, user: ServerU
   const found = isWhole ? own : ((await notedIn(place)) ?? (await debianConfigOf(root)));
   if (found !== null && !(await isOf(found, user))) return outside(root, join(found, mainName));
   return outside(found ?? root, null);
+}
+
+/** The same for a server that slotkeeper does not manage. Nothing is written. */
+export async function hostLayoutOf({ directory: { root } }: Place, user: ServerUser): Promise<Layout> {
+  const file = (await lastConfiguration(root)) ?? join((await debianConfigOf(root)) ?? root, mainName);
+  const configDir = dirname(file);
+  return {
+    configDir,
+    otherConf: basename(file) === mainName ? null : file,
+    log: (await debianLog(configDir, user)) ?? join(root, storedFiles.log.name),
+  };
 }
 
 async function lastArguments(root: string): Promise<readonly string[]> {
@@ -135,9 +147,9 @@ async function debianConfigOf(root: string, top = debianRoot): Promise<string | 
 
 /** The log file of pg_ctlcluster, where people look first on Debian; null = there is none. */
 async function debianLog(configDir: string, user: ServerUser): Promise<string | null> {
-  const [, major, cluster] = /^\/etc\/postgresql\/([^/]+)\/([^/]+)$/.exec(configDir) ?? [];
-  if (major === undefined || cluster === undefined) return null;
-  const path = join(debianLogs, `postgresql-${major}-${cluster}.log`);
+  const debian = debianClusterIn(configDir);
+  if (debian === null) return null;
+  const path = join(debianLogs, `postgresql-${debian.major}-${debian.cluster}.log`);
   const file = await lstat(path).catch(() => null);
   return file?.isFile() === true && file.uid === (user?.uid ?? process.geteuid?.()) ? path : null;
 }

@@ -129,7 +129,11 @@ function isOfRole(name: string): boolean {
 }
 
 /** The options for starting the server: the path of its configuration, unless that is in the data directory. */
-export function configOptions({ place }: Pick<ManagedContext, 'place'>): readonly string[] {
+export function configOptions({
+  place,
+  isUnmanaged,
+}: Pick<ManagedContext, 'place' | 'isUnmanaged'>): readonly string[] {
+  if (isUnmanaged === true && place.otherConf !== null) return ['-c', `config_file=${place.otherConf}`];
   return place.configDir === place.directory.root ? [] : ['-c', `config_file=${join(place.configDir, mainName)}`];
 }
 

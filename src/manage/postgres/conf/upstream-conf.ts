@@ -171,7 +171,7 @@ export function standbySettings(
   return Object.fromEntries(ofMajor.filter(([, value]) => major >= signalFilesSince || value !== ''));
 }
 
-const noRecoveryTarget = {
+export const noRecoveryTarget = {
   recovery_target: '',
   recovery_target_lsn: '',
   recovery_target_name: '',

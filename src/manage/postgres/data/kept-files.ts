@@ -10,6 +10,8 @@ import { mountsBelow } from '../../../postgres/files/data-entries.ts';
 import { nullWhenMissing, replaceFile } from '../../../postgres/files/durable-file.ts';
 import { namedIn } from '../conf/authentication-file.ts';
 import { authenticationFiles, authenticationSettings } from '../conf/authentication.ts';
+import { configuredValues } from '../conf/configured-values.ts';
+import { configOptions } from '../conf/server-conf.ts';
 
 /** A file of this member that a rewind or a copy would replace with the source's. */
 export interface KeptFile {
@@ -22,7 +24,10 @@ export interface KeptFile {
 const [mainName, baseName, autoName] = ['postgresql.conf', storedFiles.baseConf.name, 'postgresql.auto.conf'];
 const includes: readonly string[] = ['include', 'include_if_exists', 'include_dir'];
 
-/** The files in the data directory that decide who can log in, with the files that they refer to. */
+/**
+ * The files in the data directory that decide who can log in, with the files that they refer to. For a server that slotkeeper does not
+ * manage, they are its whole configuration and the options of its last start.
+ */
 export async function authenticationFilesIn(work: ManagedContext): Promise<readonly KeptFile[]> {
   const { root } = work.place.directory;
   const kept = new Map<string, KeptFile>();
@@ -47,6 +52,10 @@ export async function authenticationFilesIn(work: ManagedContext): Promise<reado
   const own = restoredAfterCopy('config');
   for (const name of ['pg_hba.conf', 'pg_ident.conf', 'server.crt', 'server.key', ...own, autoName])
     await keep(join(root, name));
+  if (work.isUnmanaged === true) {
+    for (const path of await hostFiles(work)) await keep(path);
+    return [...kept.values()];
+  }
   const main = await readKept(work, mainName);
   if (main !== null) await keepReferences(main, []);
   const isOriginal = main !== null && ![baseName, ownPrefix].some((name) => textIn(main).includes(name));
@@ -63,7 +72,27 @@ export async function authenticationFilesIn(work: ManagedContext): Promise<reado
   return [...kept.values()];
 }
 
-/** Of `postgresql.auto.conf`, only the authentication settings are put back. */
+/** A configuration elsewhere can name files in the data directory. One that PostgreSQL rejects names none. */
+async function hostFiles(work: ManagedContext): Promise<readonly string[]> {
+  const { directory, otherConf } = work.place;
+  const named = await configuredValues(
+    work,
+    configOptions(work),
+    authenticationFiles,
+    new AbortController().signal,
+  ).catch(() => new Map<string, string>());
+  const paths = [mainName, 'postmaster.opts', ...(otherConf === null ? [] : [otherConf]), ...named.values()];
+  return paths.map((path) => resolve(directory.root, path));
+}
+
+/** Deletes what the source has added to the host's configuration, such as a file in an included directory. */
+export async function removeForeignFiles(work: ManagedContext, own: readonly KeptFile[]): Promise<void> {
+  const foreign = (await authenticationFilesIn(work)).filter(({ name }) => !own.some((file) => file.name === name));
+  const paths = foreign.map(({ name }) => join(work.place.directory.root, name));
+  if (paths.length > 0) await serverShell(work, 'rm -f -- "$@"', paths);
+}
+
+/** Of a managed server's `postgresql.auto.conf`, only the authentication settings are put back. */
 export async function restoreFiles(work: ManagedContext, files: readonly KeptFile[]): Promise<void> {
   const { directory } = work.place;
   const owner = await ownershipOf(directory);
@@ -73,7 +102,8 @@ export async function restoreFiles(work: ManagedContext, files: readonly KeptFil
     if (present?.base64 === file.base64 || mounts.includes(file.name)) continue;
     const path = join(directory.root, file.name);
     if (file.name.includes('/')) await serverShell(work, 'umask 077; mkdir -p -- "$1"', [dirname(path)]);
-    const contents = file.name === autoName ? mergedAutoConf(present, file) : Buffer.from(file.base64, 'base64');
+    const isMerged = file.name === autoName && work.isUnmanaged !== true;
+    const contents = isMerged ? mergedAutoConf(present, file) : Buffer.from(file.base64, 'base64');
     await replaceFile(path, contents, { ...owner, fileMode: file.mode });
   }
 }

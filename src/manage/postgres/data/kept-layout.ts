@@ -11,7 +11,7 @@ import { majorOnDisk } from '../../../postgres/files/recovery-signal.ts';
 import { privateOwnership } from '../../../postgres/files/server-user.ts';
 import { refuseNewerFile, removeStored, replaceStored } from '../../../postgres/files/stored-file.ts';
 import { controlData } from './inspect.ts';
-import { authenticationFilesIn, readKept, restoreFiles, textIn } from './kept-files.ts';
+import { authenticationFilesIn, readKept, removeForeignFiles, restoreFiles, textIn } from './kept-files.ts';
 import { moveContents } from './staging.ts';
 
 const name = z.string().refine((path) => path.split('/').every((part) => !['', '.', '..'].includes(part)));
@@ -110,4 +110,6 @@ export async function restoreLayout(work: ManagedContext, layout: KeptLayout): P
   const mode = ((layout.mode & 0o7750) | 0o700).toString(8);
   await serverShell(work, 'chgrp "$2" "$1/" || true; chmod "$3" "$1/"', [root, String(layout.gid), mode]);
   await restoreFiles(work, layout.files);
+  // A layout without files only records the tablespaces of a first copy.
+  if (work.isUnmanaged === true && layout.files.length > 0) await removeForeignFiles(work, layout.files);
 }

@@ -64,7 +64,8 @@ export async function removeData(
   if (isMovable && !(await holdsOnlyRemains(place)) && (await moveAside(work, root, before))) {
     // What is probably a failed copy must not displace the data that it was to replace.
     const isCopy = unfinished === 'clone' || unfinished === 'bootstrap';
-    for (const name of before.slice(isCopy ? 1 : 0)) await removeTree(name);
+    const displaced = work.isUnmanaged === true ? [] : before.slice(isCopy ? 1 : 0);
+    for (const name of displaced) await removeTree(name);
   } else {
     // Half-deleted data is useless, so it is marked as unfinished first. An existing mark is not written again, which a
     // full disk could prevent.
@@ -172,7 +173,7 @@ export async function clearData(work: ManagedContext): Promise<void> {
 /** Deletes the data that was moved aside, when the disk is too small for that and a new copy. Resolves to whether there was any. */
 export async function giveUpAside(work: ManagedContext): Promise<boolean> {
   const root = await realRoot(work);
-  const names = root === null ? [] : await asideOf(root);
+  const names = root === null || work.isUnmanaged === true ? [] : await asideOf(root);
   for (const name of names) await removeTree(name);
   return names.length > 0;
 }

@@ -7,11 +7,7 @@ import { endOfTimeline } from '../../../domain/timeline-end.ts';
  * last common timeline, although a later entry can have a lower position. If both servers have one timeline number, it does nothing.
  */
 export function misleadingHistory(target: WalLine, source: WalLine): string | null {
-  const [ours, theirs] = [timelinesOf(target), timelinesOf(source)];
-  const differing = ours.findIndex(
-    ({ timeline, from }, at) => theirs[at]?.timeline !== timeline || theirs[at].from !== from,
-  );
-  const common = (differing === -1 ? ours : ours.slice(0, differing)).at(-1)?.timeline;
+  const common = lastCommonTimeline(target, source);
   if (common === undefined) return null;
   if (target.timeline === source.timeline && common !== target.timeline)
     return `pg_rewind would undo nothing, because two different timelines have the number ${target.timeline}; the data must be copied again`;
@@ -23,6 +19,22 @@ export function misleadingHistory(target: WalLine, source: WalLine): string | nu
   return fork === assumed
     ? null
     : `the histories diverged at ${formatLsn(fork)}, but pg_rewind would go back only to ${formatLsn(assumed)}; the data must be copied again`;
+}
+
+/** Where the first of two histories leaves their last common timeline; null = both are still on it. */
+export function forkBetween(one: WalLine, other: WalLine): Lsn | null {
+  const common = lastCommonTimeline(one, other) ?? 1;
+  const ends = [one, other].flatMap(({ switches }) => endOfTimeline(switches, common) ?? []);
+  return ends.length === 0 ? null : ends.reduce(minLsn);
+}
+
+function lastCommonTimeline(one: WalLine, other: WalLine): number | undefined {
+  const ours = timelinesOf(one);
+  const theirs = timelinesOf(other);
+  const differing = ours.findIndex(
+    ({ timeline, from }, at) => theirs[at]?.timeline !== timeline || theirs[at].from !== from,
+  );
+  return (differing === -1 ? ours : ours.slice(0, differing)).at(-1)?.timeline;
 }
 
 /** Two servers can use one number for different timelines, so the beginning is part of the identity. */

@@ -211,7 +211,10 @@ async function recoverAlone(work: ManagedContext, major: number, signal: AbortSi
   const control = await controlData(work, signal);
   const { state } = control;
   const isClean = state === 'shut down' || state === 'shut down in recovery';
-  if (isClean && (major >= replayedTimelineSince || timelineOf(control) === control.timeline)) return;
+  // pg_rewind ignores WAL that a standby has received but not replayed. Its next start would replay that past the fork.
+  const mayHaveUnreplayed = work.isUnmanaged === true && state === 'shut down in recovery';
+  if (isClean && !mayHaveUnreplayed && (major >= replayedTimelineSince || timelineOf(control) === control.timeline))
+    return;
   await clearLeftLock(work, signal);
   const wasMarked = await isMarkedPrimary(place.directory.root);
   await removeRecoverySignals(place.directory);

@@ -15,6 +15,8 @@ export interface Awaited {
   readonly senders: ReadonlySet<number> | null;
   /** Whether each of them serves a possible next leader, so that one delivery is enough. */
   readonly isOneEnough: boolean;
+  /** How long the other walsenders may take; absent = a second. */
+  readonly othersMs?: number;
   /** How long the archiver may delay the end once everything else is done. */
   readonly archiverMs: number;
 }
@@ -34,7 +36,7 @@ const awaitedSendersMs = 10_000;
 export function superviseShutdown(
   directory: DataDirectory,
   postmaster: number,
-  { senders, isOneEnough, archiverMs }: Awaited,
+  { senders, isOneEnough, archiverMs, othersMs = otherSendersMs }: Awaited,
   clock: Clock,
 ): () => boolean {
   const beganAtMs = clock.monotonicMs();
@@ -53,7 +55,7 @@ export function superviseShutdown(
     if (phase === 'done' && isOneEnough && hasOneEnded)
       sendersUntilMs = Math.min(sendersUntilMs, nowMs + otherSendersMs);
     for (const sender of left) {
-      const untilMs = senders?.has(sender.pid) === false ? beganAtMs + otherSendersMs : sendersUntilMs;
+      const untilMs = senders?.has(sender.pid) === false ? beganAtMs + othersMs : sendersUntilMs;
       // Repeated signals do no harm: a walsender that is already ending ignores them.
       if (nowMs > untilMs) signal(sender, 'SIGTERM');
     }

@@ -79,7 +79,7 @@ export function slotActions({ pool, advance, database, patient, connect }: SlotC
 }
 
 /** Drops a physical slot only if it is invalidated, even while it is in use. False = it is valid, or its client reconnected first. */
-async function dropInvalidated(ask: Ask, slot: SlotToDrop, signal: AbortSignal): Promise<boolean> {
+export async function dropInvalidated(ask: Ask, slot: SlotToDrop, signal: AbortSignal): Promise<boolean> {
   if (!(await ask(releaseInvalidated(slot.name), signal))) return false;
   for (let attempt = 0; attempt < attempts; attempt += 1) {
     if (await ask(dropSlot(slot), signal).catch(unless(sqlstate.objectInUse, false))) return true;
@@ -89,7 +89,7 @@ async function dropInvalidated(ask: Ask, slot: SlotToDrop, signal: AbortSignal):
 }
 
 /** Creates the slot with WAL reserved at once (one without `restart_lsn` cannot be advanced), unless it exists. */
-function createPhysicalSlot(name: string): Statement<null> {
+export function createPhysicalSlot(name: string): Statement<null> {
   return {
     verb: `create physical slot ${name}`,
     text: `

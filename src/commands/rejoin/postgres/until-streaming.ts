@@ -1,0 +1,51 @@
+import { describeError } from '../../../base/errors.ts';
+import { senderOf, type ServerLook } from '../../../domain/server.ts';
+import { isSameHost } from '../../../domain/url.ts';
+import { lastComplaint } from '../../../postgres/control/last-complaint.ts';
+import { pause } from '../../../postgres/control/pause.ts';
+import { runningPostmaster } from '../../../postgres/files/data-directory.ts';
+import { childrenOf, commandLineOf } from '../../../process/process-table.ts';
+import type { Host } from '../../host/host-command.ts';
+import { isStreaming, onPrimary, type Primary } from './primary.ts';
+
+const pollMs = 100;
+/** A standby tries to connect every five seconds by default. */
+const withoutProgressMs = 30_000;
+
+/** Resolves when both servers report the stream. Throws if the local one exits, or neither replays nor receives WAL. */
+export async function untilStreaming(host: Host, primary: Primary, slot: string): Promise<void> {
+  const { work, ports, stop } = host;
+  const { clock } = work.settings;
+  let progress = { sign: '', atMs: clock.monotonicMs() };
+  for (;;) {
+    const postmaster = await runningPostmaster(work.place.directory);
+    if (postmaster === null) throw new Error(`the server has exited: ${await complaintOf(host)}`);
+    const look = await ports.server.look(stop).catch(describeError);
+    if (typeof look !== 'string' && look.role === 'primary')
+      throw new Error(`the server has been promoted beside ${primary.name}; stop it at once, and see its log`);
+    if (typeof look !== 'string' && receivesFrom(look, primary)) {
+      if (await onPrimary(host, primary.address, (connection) => connection.run(isStreaming(slot), stop))) return;
+    }
+    // The titles of these processes name the WAL at which they are, also before the server accepts connections.
+    const titles = childrenOf(postmaster).map(({ pid }) => commandLineOf(pid));
+    const sign = titles.filter((title) => /startup +recovering|walreceiver +streaming/.test(title)).join();
+    if (sign !== '' && sign !== progress.sign) progress = { sign, atMs: clock.monotonicMs() };
+    if (clock.monotonicMs() - progress.atMs >= withoutProgressMs) {
+      const unasked = typeof look === 'string' ? ` (${look})` : '';
+      throw new Error(`the server is not shown to stream from ${primary.name}${unasked}: ${await complaintOf(host)}`);
+    }
+    stop.throwIfAborted();
+    await pause(clock, pollMs, stop);
+  }
+}
+
+function receivesFrom(look: ServerLook, { address }: Primary): boolean {
+  const sender = senderOf(look);
+  return (
+    look.receiver?.status === 'streaming' && sender?.port === address.port && isSameHost(address.host, sender.host)
+  );
+}
+
+async function complaintOf({ work, stop }: Host): Promise<string> {
+  return (await lastComplaint(work, stop)) ?? 'see its log';
+}

@@ -1,0 +1,180 @@
+// `demote` and `rejoin` when they are repeated, killed, or meet a state that the timelines do not show.
+
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { emptyFolder } from '../../sandbox/base-backup.ts';
+import { timeoutMs, untilLeads, untilReady } from '../../support/cluster-state.ts';
+import { clusterForTest, oneStandby, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
+import { majorsOr } from '../../support/majors.ts';
+import {
+  type Application,
+  applicationSlots,
+  configurationOf,
+  runCommand,
+  startApplication,
+  switchOver,
+} from '../../support/role-commands.ts';
+
+const rounds = 20;
+
+describe.each(majorsOr([15, 18]))('on PostgreSQL %i', { timeout: 20 * timeoutMs }, (major) => {
+  const cluster = useCluster({ members: oneStandby, major });
+  const member = (name: string) => cluster().member(name);
+  let application: Application;
+  beforeAll(async () => {
+    application = await startApplication(cluster());
+    // The first round gives each server the settings of a standby.
+    for (const next of ['beta', 'alpha']) {
+      await switchOver(cluster(), primary, next);
+      primary = next;
+      await untilWhole();
+    }
+  }, 3 * timeoutMs);
+  afterAll(() => application.stop());
+
+  const other = (name: string): string => (name === 'alpha' ? 'beta' : 'alpha');
+  let primary = 'alpha';
+
+  async function untilWhole(): Promise<void> {
+    await untilReady(cluster(), applicationSlots, [other(primary)], primary);
+    await application.untilMore(3);
+    await application.untilAllArrived();
+  }
+
+  /** Leaves the primary stopped, with a commit that its promoted standby lacks. */
+  async function diverge(): Promise<string> {
+    const [former, next] = [member(primary), member(other(primary))];
+    await application.writer.betweenRows(async () => {
+      await next.server.untilReplayed(former.server);
+      await application.untilAllArrived();
+      await next.server.alterSystem({ primary_slot_name: 'none' });
+      const active = `select from pg_replication_slots where slot_type = 'physical' and active`;
+      await expect.poll(() => former.server.query(active), { timeout: timeoutMs }).toEqual([]);
+      await former.server.query('insert into notes values (1)');
+      await former.server.kill();
+      await next.server.alterSystem({ primary_slot_name: next.name });
+      await slotkeeper(next, 'promote');
+    });
+    primary = next.name;
+    await untilLeads(cluster(), primary);
+    return former.name;
+  }
+
+  test(`a switchover and back, ${rounds} times, loses no row and changes no file after the first round`, async () => {
+    const files = () => Promise.all(oneStandby.map(({ name }) => configurationOf(member(name).server)));
+    const afterFirst = await files();
+    for (let turn = 1; turn <= 2 * rounds; turn += 1) {
+      await switchOver(cluster(), primary, other(primary));
+      primary = other(primary);
+      await untilWhole();
+    }
+    expect(await files()).toEqual(afterFirst);
+    // Earlier versions do not save the consumers' last positions at a shutdown.
+    if (major >= 17) expect(application.consumer.duplicated).toBe(0);
+    const times = [...application.writer.acknowledged.values()];
+    const pauses = times.slice(1).map((atMs, at) => Math.round(atMs - times[at]!));
+    console.log(
+      `longest pauses of writes, ms: ${pauses
+        .toSorted((a, b) => b - a)
+        .slice(0, 2 * rounds)
+        .join(' ')}`,
+    );
+  });
+
+  test.each([
+    [/checkpoint/, 0],
+    [/Stopping/, 0],
+    [/Stopping/, 30],
+    [/Stopping/, 200],
+  ])('demote completes after it was killed at %s and %i ms', async (line, afterMs) => {
+    await runCommand(member(primary), ['demote'], line, afterMs);
+    expect(await slotkeeper(member(primary), 'demote')).toContain('has all of its WAL');
+    await slotkeeper(member(other(primary)), 'promote');
+    await slotkeeper(member(primary), 'rejoin');
+    primary = other(primary);
+    await untilWhole();
+  });
+
+  test.each([
+    [/has diverged/, 100, []],
+    [/Rewinding/, 0, []],
+    [/Rewinding/, 300, []],
+    [/Rewinding/, 600, []],
+    [/Rewinding/, 900, []],
+    [/Installed/, 0, []],
+    [/Starting/, 30, []],
+    [/Taking/, 50, ['--rebuild']],
+    [/Taking/, 300, ['--rebuild']],
+    [/Taking/, 700, ['--rebuild']],
+  ])('rejoin completes after it was killed at %s and %i ms %j', async (line, afterMs, flags) => {
+    const former = member(await diverge());
+    const before = await configurationOf(former.server);
+    await runCommand(former, ['rejoin', '--force', ...flags], line, afterMs);
+    expect(await slotkeeper(former, 'rejoin', '--force', ...flags)).toContain('2 of 2 slots ready');
+    expect(await configurationOf(former.server)).toEqual(before);
+    await untilWhole();
+  });
+
+  test('a recovery target that is left from a restore makes no second primary', async () => {
+    const former = member(primary);
+    await former.server.query(`alter system set recovery_target_time = '2020-01-01'`);
+    await former.server.query(`alter system set recovery_target_action = 'promote'`);
+    await switchOver(cluster(), primary, other(primary));
+    primary = other(primary);
+    await untilWhole();
+    expect(await former.server.isInRecovery()).toBe(true);
+  });
+
+  test('a host without data gets a base backup, and is told to start its server', async () => {
+    const standby = member(other(primary));
+    await standby.server.stop();
+    await emptyFolder(standby.server.dataDir);
+    const { code, output } = await runCommand(standby, ['rejoin']);
+    expect([code, output]).toEqual([1, expect.stringContaining('start PostgreSQL as this host usually does')]);
+    await standby.server.start();
+    expect(await slotkeeper(standby, 'rejoin')).toContain('2 of 2 slots ready');
+  });
+});
+
+test(
+  "a server whose timeline has the number and the beginning of the primary's is not rewound",
+  { timeout: 3 * timeoutMs },
+  async () => {
+    const cluster = await clusterForTest({ members: twoStandbys, major: 15 });
+    const [alpha, beta, gamma] = [cluster.member('alpha'), cluster.member('beta'), cluster.member('gamma')];
+    await cluster.startAgents();
+    await untilLeads(cluster, 'alpha');
+    await alpha.server.stop();
+    await gamma.agent.stop();
+    await gamma.server.promote();
+    await gamma.server.query('create table stray ()');
+    await gamma.server.stop();
+    await beta.server.promote();
+    await beta.server.query('create table kept as select generate_series(1, 10000)');
+    const { code, output } = await runCommand(gamma, ['rejoin', '--force']);
+    expect([code, output]).toEqual([
+      1,
+      expect.stringContaining("its WAL differs from the primary's on the same timeline"),
+    ]);
+    await slotkeeper(gamma, 'rejoin', '--rebuild');
+    expect(await gamma.server.query(`select from pg_class where relname = 'stray'`)).toEqual([]);
+  },
+);
+
+test(
+  'a standby that has received more than it has replayed is rewound past all of it',
+  { timeout: 3 * timeoutMs },
+  async () => {
+    const cluster = await clusterForTest({ members: twoStandbys, major: 15 });
+    const [alpha, beta, gamma] = [cluster.member('alpha'), cluster.member('beta'), cluster.member('gamma')];
+    await cluster.startAgents();
+    await untilLeads(cluster, 'alpha');
+    await beta.server.stop();
+    await gamma.server.query('select pg_wal_replay_pause()');
+    await alpha.server.query('create table stray ()');
+    await alpha.server.stop();
+    await beta.server.start();
+    await beta.server.promote();
+    expect(await slotkeeper(gamma, 'rejoin', '--force')).toMatch(/with 1 commit.*streams from beta/s);
+    expect(await gamma.server.query(`select from pg_class where relname = 'stray'`)).toEqual([]);
+  },
+);

@@ -1,0 +1,94 @@
+import { appendFile, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, describe, expect, test } from 'vitest';
+import { makeOwned, writeOwned } from '../sandbox/base-backup.ts';
+import { timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
+import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
+import {
+  type Application,
+  applicationSlots,
+  configurationOf,
+  runCommand,
+  startApplication,
+  switchOver,
+} from '../support/role-commands.ts';
+
+describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, () => {
+  const cluster = useCluster({ members: twoStandbys, major: 15 });
+  const member = (name: string) => cluster().member(name);
+  let application: Application;
+  afterAll(() => application.stop());
+
+  test('refuse a server in the other role, and change nothing in a dry run', async () => {
+    application = await startApplication(cluster());
+    const refusal = (text: string) => ({ code: 1, output: expect.stringContaining(text) as string });
+    expect(await runCommand(member('alpha'), ['rejoin'])).toEqual(refusal('alpha is running as a primary'));
+    expect(await runCommand(member('beta'), ['demote'])).toEqual(refusal('beta is a standby'));
+    const checked = await slotkeeper(member('alpha'), 'demote', '--dry-run', '--json', '--candidate', 'gamma');
+    expect(JSON.parse(checked)).toMatchObject({ successor: 'gamma', dry_run: true, stalled_consumers: [] });
+    expect(await member('alpha').server.isInRecovery()).toBe(false);
+  });
+
+  test('a switchover loses no row, and the other members follow', async () => {
+    await switchOver(cluster(), 'alpha', 'beta');
+    await application.untilMore(5);
+    await application.untilAllArrived();
+    await untilReady(cluster(), applicationSlots, ['alpha', 'gamma'], 'beta');
+  });
+
+  test('a former primary is rewound only on request, keeps its configuration, and gets the idle slot', async () => {
+    const [alpha, beta, gamma] = [member('alpha'), member('beta'), member('gamma')];
+    for (const { name, server } of [alpha, beta]) {
+      await makeOwned(join(server.dataDir, 'conf.d'));
+      await writeOwned(join(server.dataDir, 'conf.d', `${name}.conf`), `cluster_name = '${name}'\n`);
+      await writeOwned(join(server.dataDir, 'server.key'), name);
+      await appendFile(join(server.dataDir, 'postgresql.conf'), `include_dir = 'conf.d'\n`);
+    }
+    await application.writer.betweenRows(async () => {
+      for (const { server } of [alpha, gamma]) {
+        await server.untilReplayed(beta.server);
+        await server.alterSystem({ primary_slot_name: 'none' });
+      }
+      await expect
+        .poll(() => beta.server.query(`select from pg_replication_slots where slot_type = 'physical' and active`))
+        .toEqual([]);
+      for (const id of [1, 2, 3]) await beta.server.query(`insert into notes values (${id})`);
+      await beta.server.kill();
+      for (const { name, server } of [alpha, gamma]) await server.alterSystem({ primary_slot_name: name });
+      await slotkeeper(alpha, 'promote');
+    });
+    await untilLeads(cluster(), 'alpha');
+    const before = await configurationOf(beta.server);
+
+    const unasked = await runCommand(beta, ['rejoin']);
+    expect(unasked.output).toMatch(/A rewind discards the WAL after \S+, with 3 commits/);
+    expect(unasked.code).toBe(2);
+    const rejoined = JSON.parse(await slotkeeper(beta, 'rejoin', '--force', '--json')) as unknown;
+    expect(rejoined).toMatchObject({
+      action: 'rewind',
+      discarded: { commits: 3 },
+      slots: applicationSlots.map((slot) => ({ slot, verdict: 'ready' })),
+    });
+    expect(await configurationOf(beta.server)).toEqual({
+      ...before,
+      'postgresql.auto.conf': expect.any(String) as string,
+    });
+    expect(await slotkeeper(gamma, 'rejoin')).toContain('gamma streams from alpha');
+  });
+
+  test('a rebuilt standby keeps its old data aside, and serves the idle slot after a switchover', async () => {
+    const { server } = member('gamma');
+    const before = await configurationOf(server);
+    expect(await slotkeeper(member('gamma'), 'rejoin', '--rebuild')).toContain('2 of 2 slots ready');
+    // Nothing on gamma includes that folder.
+    expect(await configurationOf(server)).toEqual({ ...before, 'conf.d/alpha.conf': expect.any(String) as string });
+    expect(await readdir(`${server.dataDir}.failed-1`)).toContain('PG_VERSION');
+    await untilReady(cluster(), applicationSlots, ['gamma'], 'alpha');
+    await switchOver(cluster(), 'alpha', 'gamma');
+    await application.untilMore(5);
+    await application.untilAllArrived();
+    await application.writer.stop();
+    const inserts = `select from pg_logical_slot_peek_binary_changes('idle', null, null, 'proto_version', '1', 'publication_names', 'orders') where get_byte(data, 0) = ascii('I')`;
+    expect((await server.query(inserts)).length).toBe((await server.query('select from orders')).length);
+  });
+});
