@@ -66,7 +66,11 @@ async function demoteOn(host: Host, options: DemoteOptions, terminal: Terminal):
   const stalled = stalledConsumersIn(keys);
   const start = await howItStarts(work, config.postgresql.control);
   const look = await lookUnlessStopping(host);
-  if (look !== null) {
+  if (look === null) {
+    say(
+      `${name} is no longer running, so only the WAL of ${successor} is checked; slotkeeper promote checks the rest.`,
+    );
+  } else {
     const objections = objectionsTo(successor, keys, name, look);
     for (const objection of objections) terminal.err(`slotkeeper: ${options.force ? 'warning: ' : ''}${objection}`);
     if (objections.length > 0 && !options.force) throw new Error(`${name} was not demoted; --force overrides that`);

@@ -16,6 +16,8 @@ describe('--help', () => {
     expect(Object.fromEntries([...marks].map(([, name = '', modes]) => [name, modes]))).toEqual({
       ...Object.fromEntries(managing.map((name) => [name, 'manage'])),
       promote: 'observe, beside',
+      demote: 'observe',
+      rejoin: 'observe',
       ready: 'beside',
     });
     expect(await printedBy(['switchover', '--help'], 80)).toMatch(/^\[manage\] Hand over/m);

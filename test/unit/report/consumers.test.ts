@@ -179,8 +179,13 @@ describe('the member key', () => {
     return writes;
   }
 
-  test.each([{}, { client: debezium }])('is not written on an idle server: %#', (primary) => {
+  test.each([{}, { client: debezium, restart: 20n * mib }])('is not written on an idle server: %#', (primary) => {
     expect(writesDuring(polled(aView('alpha'), primary), 600, () => primary)).toBe(0);
+  });
+
+  test('is written once for a consumer that stays behind', () => {
+    const primary = { client: debezium };
+    expect(writesDuring(polled(aView('alpha'), primary), 600, () => primary)).toBe(1);
   });
 
   test('is written once after the load has ended, to withdraw the estimate', () => {
