@@ -79,6 +79,8 @@ describe('a synchronous cluster', () => {
     await expect(slotkeeper(alpha, 'reinit', 'test', 'beta', '--force')).rejects.toThrow('format version 3');
     await expect(slotkeeper(alpha, 'switchover', '--candidate', 'beta', '--force')).rejects.toThrow('format version 3');
     expect(await stored()).toEqual(places.map(() => newer));
+    // A request that is still waiting would be carried out once the formats are readable again.
+    await consul.request('DELETE', `/v1/kv/${keys.failover}`);
 
     for (const [index, { write }] of places.entries()) await write(originals[index] ?? '');
     for (const member of [alpha, beta]) await untilNoProblem(member, 'format_too_new');

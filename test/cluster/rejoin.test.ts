@@ -73,7 +73,8 @@ describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, ()
       ...before,
       'postgresql.auto.conf': expect.any(String) as string,
     });
-    expect(await slotkeeper(gamma, 'rejoin')).toContain('gamma streams from alpha');
+    // It may have received a record of the agent's after alpha's stream had ended.
+    expect(await slotkeeper(gamma, 'rejoin', '--force')).toContain('gamma streams from alpha');
   });
 
   test('a rebuilt standby keeps its old data aside, and serves the idle slot after a switchover', async () => {

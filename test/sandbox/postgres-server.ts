@@ -232,6 +232,8 @@ export class PostgresServer {
     const children = await childrenOf(pid);
     for (const each of [pid, ...children]) signalProcess(each, 'SIGKILL');
     if (!(await untilGone([pid, ...children], withinMs))) throw new Error(`${this.name} survived SIGKILL`);
+    // Until it is reaped, the next postmaster takes it for the owner of the lock file.
+    if (this.#process?.pid === pid) await this.#process.exited;
   }
 
   /** Stops every process of it without ending any: connections stay open and get no answer. */

@@ -28,6 +28,8 @@ describe('instead of Patroni, and back', () => {
       // Patroni's fastest: it looks every `loop_wait`.
       ...{ ttl: 30, loop_wait: 1, retry_timeout: 3 },
       synchronous_mode: true,
+      // Otherwise Patroni drops the slot if it finds it before its consumer has connected.
+      ignore_slots: [{ name: 'orders', type: 'logical' }],
       postgresql: { use_pg_rewind: true, use_slots: true, parameters: { wal_level: 'logical' } },
     }),
   );
