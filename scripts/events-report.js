@@ -1,5 +1,5 @@
 // A reporter for vitest: what each event has cost the consumer of a slot, for `npm run test:events`. Printed at the end as the table
-// of docs/benchmarks.md.
+// of development/benchmarks.md.
 
 const heads = ['event', 'PostgreSQL', 'slot by', 'rows missing', 'rows repeated', 'seconds without changes'];
 

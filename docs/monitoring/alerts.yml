@@ -11,7 +11,7 @@ groups:
         annotations:
           summary: '{{ $labels.scope }} has no primary'
           description: "With `ha: observe`: follow the hint of `slotkeeper status`, which knows what still runs; if the last leader is lost, make sure that it is stopped, then run `slotkeeper promote` on the standby that status names as the server's user. Beside Patroni: follow the hint of `slotkeeper status`, which knows what still runs; if the last leader is lost, run `patronictl failover --candidate '<member>'`. With `ha: manage`: follow the hint of `slotkeeper status`, which knows what still runs; if the last leader is lost, run `slotkeeper failover --candidate '<member>'` with the member and the options printed there. If the cluster is paused, run `slotkeeper resume`. Risk: any commit that the new primary lacks is lost; if the former primary is still running, two accept writes"
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_leader'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#no_leader'
       - alert: SlotkeeperTwoPrimaries
         expr: max by (scope) (slotkeeper_problems{code="two_primaries"}) > 0
         for: 30s
@@ -20,7 +20,7 @@ groups:
         annotations:
           summary: '{{ $labels.scope }} has two primaries'
           description: 'Immediately stop PostgreSQL on all but one of them; the message says which. Keep a copy of each stopped server''s data directory, because clients may have written there. Then rejoin each of them as a standby, as "Rejoin the former primary" in the manual describes. Risk: the commits that only the stopped server has are then on no running one; data that only the rebuilt member has is lost'
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#two_primaries'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#two_primaries'
       - alert: SlotkeeperConsulSilent
         expr: slotkeeper_consul_contact_age_seconds > 120
         for: 0s
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: '{{ $labels.name }} ({{ $labels.scope }}) cannot reach Consul'
           description: 'Check that the Consul agent on this host is running, and that the Consul servers have a leader: `consul operator raft list-peers`.'
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consul_silent'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#consul_silent'
       - alert: SlotkeeperNoKeys
         expr: min by (scope) (slotkeeper_cluster_health) == 3 unless on (scope) slotkeeper_consul_contact_age_seconds > 120
         for: 5m
@@ -38,7 +38,7 @@ groups:
         annotations:
           summary: No agent of {{ $labels.scope }} sees its keys in Consul
           description: Check the scope and the namespace. Use a token with the rules that `slotkeeper policy reader` prints, or for an agent `slotkeeper policy agent`.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#no_keys'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#no_keys'
       - alert: SlotkeeperFailsafeRefused
         expr: slotkeeper_problems{code="failsafe_refused"} > 0
         for: 0s
@@ -47,7 +47,7 @@ groups:
         annotations:
           summary: 'The primary {{ $labels.name }} ({{ $labels.scope }}) is about to stop: Consul is unreachable, and not all members confirm failsafe mode'
           description: Immediately restore Consul, or the members that have not agreed.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#failsafe_refused'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#failsafe_refused'
       - alert: SlotkeeperClusterCritical
         expr: max by (scope) (slotkeeper_cluster_health < 3) == 2
         for: 5m
@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: '{{ $labels.scope }} has no leader, has no standby that can take over, or has lost changes'
           description: Run `slotkeeper status`. It lists each problem with a hint.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#cluster_unhealthy'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#cluster_unhealthy'
       - alert: SlotkeeperConsumersWait
         expr: slotkeeper_problems{code="gate_waits"} > 0
         for: 1m
@@ -65,7 +65,7 @@ groups:
         annotations:
           summary: Consumers of {{ $labels.scope }} receive no new changes while they wait for a standby
           description: 'Start those standbys, or run `slotkeeper edit-config --set failover_slots.standby_slots_grace=10`. The hint has the command that fits the configuration. Risk: consumers can then get ahead of the next primary'
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#gate_waits'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#gate_waits'
       - alert: SlotkeeperWalRetention
         expr: slotkeeper_problems{code="wal_retention"} > 0
         for: 0s
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: A slot on {{ $labels.name }} ({{ $labels.scope }}) is about to lose the WAL that its consumer needs
           description: If the disk has room, raise max_slot_wal_keep_size at once (a reload is enough); find out why its consumer does not advance. If the agent sees another cause, such as an open transaction, the hint names it, as for `slot_retains_wal`.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#wal_retention'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#wal_retention'
       - alert: SlotkeeperSlotInvalidationNear
         expr: slotkeeper_slot_invalidation_seconds < 3600
         for: 2m
@@ -83,7 +83,7 @@ groups:
         annotations:
           summary: Slot {{ $labels.slot }} on {{ $labels.name }} ({{ $labels.scope }}) will exceed max_slot_wal_keep_size in about {{ $value | humanizeDuration }}
           description: "See `slotkeeper status` for the cause. Unless it names a transaction or a standby, start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#consumer_behind'
       - alert: SlotkeeperConsumersAhead
         expr: slotkeeper_problems{code="consumers_ahead"} > 0
         for: 0s
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: Consumers of {{ $labels.scope }} have been skipping changes since the last failover
           description: 'If the skip exceeds the limit: raise max_slot_wal_keep_size. If it exceeds the disk: free disk space for pg_wal. If the agent''s role may not switch WAL files: run `GRANT EXECUTE ON FUNCTION pg_switch_wal(), pg_create_restore_point(text) TO "<role>";` on the primary in database <database> as a superuser, and give the consumers that have read since the failover new slots and a new snapshot. Otherwise: give the consumers that have read since the failover new slots and a new snapshot.'
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumers_ahead'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#consumers_ahead'
       - alert: SlotkeeperChangesLost
         expr: slotkeeper_slot_verdict{type="logical", verdict="lost"} == 1 unless on (scope, name) patroni_replica == 1
         for: 1m
@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has lost changes
           description: "Stop the consumer and run `slotkeeper recreate-slot '<slot>'`, with `--database` and `--plugin` if the slot is neither declared nor on the primary. Only then take a new snapshot for the consumer. If the slot is no longer needed, end the report in this order: remove any declaration of it, run `slotkeeper recreate-slot '<slot>' --database postgres --plugin pgoutput`, then run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. In both cases, acknowledge the loss last; recreating the slot prints the command. Risk: the slot works again, although the consumer still lacks those changes; whatever still needs a dropped slot cannot continue"
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#changes_lost'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#changes_lost'
       - alert: SlotkeeperLossUnacknowledged
         expr: max by (scope, slot) (slotkeeper_slot_unacknowledged_gaps) > 0
         for: 0s
@@ -110,7 +110,7 @@ groups:
         annotations:
           summary: The consumer of the slot {{ $labels.slot }} in {{ $labels.scope }} has a gap that nobody has acknowledged
           description: "Take a new snapshot for each consumer, or backfill the ranges in `slotkeeper slots --history`. Then run `slotkeeper acknowledge-loss '<id>'`. Risk: the alert for this loss and all earlier ones ends, although nothing is repaired"
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#loss_unacknowledged'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#loss_unacknowledged'
       - alert: SlotkeeperSlotWithoutStandby
         expr: max by (scope, slot) (slotkeeper_slot_verdict{type="logical", verdict="ready"} and on (scope, name) patroni_replica == 1) == 0
         for: 30m
@@ -119,7 +119,7 @@ groups:
         annotations:
           summary: 'A failover of {{ $labels.scope }} would lose changes of the slot {{ $labels.slot }}: no standby has it ready'
           description: '`slotkeeper slots` shows the reason for each standby, and `slotkeeper slots --json` its code. Run `slotkeeper explain <code>` for the fix.'
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#slot_without_standby'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#slot_without_standby'
       - alert: SlotkeeperDrillFailed
         expr: slotkeeper_slot_reason{code="drill_failed"} == 1
         for: 1m
@@ -128,7 +128,7 @@ groups:
         annotations:
           summary: The slot {{ $labels.slot }} failed its last drill on {{ $labels.name }} ({{ $labels.scope }})
           description: "Run `slotkeeper drill --slot <slot>` on that host, fix the cause that it names, and run it again. To replace a damaged copy, run `SELECT pg_drop_replication_slot('<slot>') WHERE pg_is_in_recovery();` on <member> as a superuser. PostgreSQL refuses that for the method `native`: run `slotkeeper pause --wait`, stop PostgreSQL on <member>, delete pg_replslot/<slot> in its data directory, and start it, and run `slotkeeper resume`. Beside Patroni, pause and resume with `patronictl`. Risk: whatever still needs a dropped slot cannot continue; that standby has no copy of the slot until a new one is ready"
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#drill_failed'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#drill_failed'
       - alert: SlotkeeperSlotUnprotected
         expr: slotkeeper_problems{code="slot_unprotected"} > 0
         for: 30m
@@ -137,7 +137,7 @@ groups:
         annotations:
           summary: A failover of {{ $labels.scope }} would lose an undeclared slot
           description: 'Run `slotkeeper edit-config --set ''slots.<slot>={"type":"logical","database":"<database>","plugin":"<plugin>"}''`. The hint has the exact command. If the slot need not survive a failover, add its name to `ignore_slots`; beside Patroni, set a `failover_slots.synchronize_slot_names` that does not match it. Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16'
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#slot_unprotected'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#slot_unprotected'
       - alert: SlotkeeperConsumerBehind
         expr: slotkeeper_slot_consumer_lag_bytes > 10 * 1024 ^ 3 unless on (scope, name) patroni_replica == 1
         for: 15m
@@ -146,7 +146,7 @@ groups:
         annotations:
           summary: The slot {{ $labels.slot }} holds {{ $value | humanize1024 }}B of WAL on {{ $labels.name }} ({{ $labels.scope }})
           description: "See `slotkeeper status` for the cause. Unless it names a transaction or a standby, start the consumer, or find out why it is slow. If the slot is no longer needed, remove it from the configuration, or run `SELECT pg_drop_replication_slot('<slot>');` on the primary as a superuser. Risk: whatever still needs a dropped slot cannot continue"
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#consumer_behind'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#consumer_behind'
       - alert: SlotkeeperServerSilent
         expr: patroni_postgres_running{job="slotkeeper"} == 0 unless on (scope, name) patroni_is_paused == 1
         for: 5m
@@ -155,7 +155,7 @@ groups:
         annotations:
           summary: PostgreSQL does not answer on {{ $labels.name }} ({{ $labels.scope }})
           description: Check the PostgreSQL log on that host. `slotkeeper doctor` shows the error that the agent gets.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#server_silent'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#server_silent'
       - alert: SlotkeeperAgentDown
         expr: up{job="slotkeeper"} == 0
         for: 5m
@@ -164,7 +164,7 @@ groups:
         annotations:
           summary: No slotkeeper agent answers at {{ $labels.instance }}
           description: On that host, check `systemctl status slotkeeper` and the log (`journalctl -u slotkeeper`), then start the agent.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#agent_down'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#agent_down'
       - alert: SlotkeeperMemberMissing
         expr: max by (scope) (slotkeeper_members_missing) > 0
         for: 5m
@@ -173,7 +173,7 @@ groups:
         annotations:
           summary: An expected member of {{ $labels.scope }} is missing from Consul
           description: "`slotkeeper list` shows which member is missing and when it was last seen. Start its agent. If the member was removed on purpose, run `slotkeeper forget-member '<member>'`. Risk: no report mentions that member any longer"
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#member_missing'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#member_missing'
       - alert: SlotkeeperClusterDegraded
         expr: max by (scope) (slotkeeper_cluster_health < 3) == 1 unless on (scope) (slotkeeper_members_missing > 0 or patroni_is_paused{job="slotkeeper"} == 1)
         for: 1h
@@ -182,7 +182,7 @@ groups:
         annotations:
           summary: The health of {{ $labels.scope }} has been WARNING for an hour
           description: Run `slotkeeper status`. It lists each problem with a hint.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#cluster_unhealthy'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#cluster_unhealthy'
       - alert: SlotkeeperCertificateExpiring
         expr: slotkeeper_problems{code="certificate_expiring"} > 0
         for: 1m
@@ -191,7 +191,7 @@ groups:
         annotations:
           summary: A certificate on {{ $labels.name }} ({{ $labels.scope }}) expires soon
           description: Replace the file with a renewed certificate. The log of the agent names the file.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#certificate_expiring'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#certificate_expiring'
       - alert: SlotkeeperCertificateExpired
         expr: slotkeeper_problems{code="certificate_expired"} > 0
         for: 0s
@@ -200,7 +200,7 @@ groups:
         annotations:
           summary: A certificate on {{ $labels.name }} ({{ $labels.scope }}) has expired
           description: Replace the file with a renewed certificate. The log of the agent names the file.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#certificate_expired'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#certificate_expired'
       - alert: SlotkeeperCredentialUnusable
         expr: slotkeeper_problems{code="credential_unusable"} > 0
         for: 5m
@@ -209,7 +209,7 @@ groups:
         annotations:
           summary: A certificate, token or password on {{ $labels.name }} ({{ $labels.scope }}) cannot be used
           description: Correct the file, or the setting and run `slotkeeper reload`, before the previous credential is revoked or the agent restarts.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#credential_unusable'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#credential_unusable'
       - alert: SlotkeeperPauseForgotten
         expr: max by (scope) (patroni_is_paused{job="slotkeeper"}) == 1
         for: 12h
@@ -218,7 +218,7 @@ groups:
         annotations:
           summary: '{{ $labels.scope }} has been paused for 12 hours, so automatic failover is off'
           description: Run `slotkeeper resume` when the maintenance is finished.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#paused'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#paused'
       - alert: SlotkeeperProblem
         expr: slotkeeper_problems{severity="error", code!~"no_leader|two_primaries|failsafe_refused|gate_waits|wal_retention|consumers_ahead|slot_unprotected|certificate_expiring|certificate_expired|credential_unusable"} > 0
         for: 10m
@@ -227,4 +227,4 @@ groups:
         annotations:
           summary: '{{ $labels.name }} ({{ $labels.scope }}) reports {{ $labels.code }}'
           description: Run `slotkeeper doctor` for details and `slotkeeper explain {{ $labels.code }}` for the fix.
-          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}#{{ $labels.code }}'
+          runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#{{ $labels.code }}'

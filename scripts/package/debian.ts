@@ -66,7 +66,7 @@ function changelog(version: string): string {
   return `slotkeeper (${version}) stable; urgency=medium
 
   * Version ${version}. For what to check before an upgrade, see
-    /usr/share/doc/slotkeeper/docs/formats.md.
+    /usr/share/doc/slotkeeper/docs/upgrade-slotkeeper.md.
 
  -- ${maintainer}  ${date.toUTCString().replace('GMT', '+0000')}
 `;

@@ -3,7 +3,7 @@ import type { Problem } from './problem.ts';
 
 /**
  * The version of each stored format that this release writes, which is also the newest that it reads. An optional field
- * that older agents may ignore or drop needs no new version. See docs/formats.md.
+ * that older agents may ignore or drop needs no new version. See docs/upgrade-slotkeeper.md.
  */
 export const formatVersions = {
   member: 1,

@@ -1,4 +1,4 @@
-// npm run bench [-- --parts slots,failovers,cost,scale,drill,commands,soak]. docs/benchmarks.md describes the parts and their options.
+// npm run bench [-- --parts slots,failovers,cost,scale,drill,commands,soak]. development/benchmarks.md describes the parts and their options.
 // Each measurement has the machine to itself. Exit status: 0, or 1 for a defect or an error.
 
 import { writeFile } from 'node:fs/promises';

@@ -12,6 +12,8 @@ import { notPlayed, played } from '../support/docs/not-run.ts';
 import { missingIn } from '../support/docs/page.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
+const pagesIn = (folder: string): readonly string[] =>
+  readdirSync(join(root, folder)).flatMap((name) => (name.endsWith('.md') ? `${folder}/${name}` : []));
 const pages = [
   'README.md',
   'compose/README.md',
@@ -23,7 +25,9 @@ const pages = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',
-].concat(readdirSync(join(root, 'docs')).flatMap((name) => (name.endsWith('.md') ? `docs/${name}` : [])));
+  ...pagesIn('docs'),
+  ...pagesIn('development'),
+];
 const textOf = (page: string): string => readFileSync(join(root, page), 'utf8');
 
 describe.each(pages)('%s', (page) => {
@@ -57,7 +61,8 @@ test('the packaged manual has the settings reference and the changelog, and all 
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   await copyManual(root, folder);
-  expect(['src/config/SETTINGS.md', 'CHANGELOG.md'].filter((page) => !existsSync(join(folder, page)))).toEqual([]);
+  expect(readdirSync(folder)).not.toContain('development');
+  expect(['docs/settings.md', 'CHANGELOG.md'].filter((page) => !existsSync(join(folder, page)))).toEqual([]);
   expect(brokenLinksBelow(folder), 'packages have no source files: name them in backticks, without a link').toEqual([]);
 });
 

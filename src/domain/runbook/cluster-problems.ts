@@ -234,7 +234,7 @@ export const clusterProblems = {
     byItself:
       'The agent leaves it unchanged and keeps PostgreSQL running. Steps that need it wait, which can include a failover.',
     toDo: upgradeAdvice,
-    also: '`docs/formats.md` lists what waits for each format.',
+    also: '`docs/upgrade-slotkeeper.md` lists what waits for each format.',
   },
   key_unreadable: {
     means: 'A key in Consul has a value that the agent cannot parse. The value is ignored.',

@@ -24,7 +24,7 @@ export interface Alert {
 const ours = '{job="slotkeeper"}';
 
 /** Any agent that runs shows it. */
-const runbook = '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/operate.md{{ end }}';
+const runbook = '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}';
 
 const place = '{{ $labels.name }} ({{ $labels.scope }})';
 

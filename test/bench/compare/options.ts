@@ -37,7 +37,7 @@ export function comparisonOf(args: readonly string[], print: Comparison['print']
   const list = { array: true, requiresArg: true } as const;
   const parsed = commandLine('compare', args)
     .usage('$0 FOLDER [options]\n\nCompare slotkeeper with Patroni and native slot synchronization.')
-    .epilog('An earlier run in FOLDER is continued. docs/benchmarks.md describes the method.')
+    .epilog('An earlier run in FOLDER is continued. development/benchmarks.md describes the method.')
     .options({
       contenders: { ...list, choices: allContenderNames, describe: 'Only these contenders' },
       rows: { ...list, choices: rowNames, describe: 'Only these rows' },

@@ -84,7 +84,7 @@ describe('what a release accepts', () => {
     expect(refused.map(label)).toEqual([]);
   });
 
-  // Where releases disagree, only one can be followed. docs/formats.md lists those differences.
+  // Where releases disagree, only one can be followed. docs/upgrade-slotkeeper.md lists those differences.
   test('has the meaning and the defaults of the newest release that accepts it', () => {
     let compared = 0;
     const changed = [...samples, ...promised].flatMap((input) => {

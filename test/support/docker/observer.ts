@@ -34,7 +34,7 @@ export function until<T>(what: string, ask: () => Promise<T> | T): Promise<Exclu
   return eventually(ask, { what, timeoutMs: 300_000, intervalMs: 1_000 });
 }
 
-/** Writes to a cluster in containers, consumes its slot, watches its servers, and gives the verdict of docs/test-verdict.md. */
+/** Writes to a cluster in containers, consumes its slot, watches its servers, and gives the verdict of development/test-verdict.md. */
 export class Observer {
   readonly #cluster: Published;
   readonly #consul: ConsulClient;

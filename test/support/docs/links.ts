@@ -20,9 +20,10 @@ export function brokenLinksBelow(root: string): readonly string[] {
 }
 
 /** The anchors of a page's headings, as GitHub and npm make them. */
-function anchorsOf(file: string): readonly string[] {
+export function anchorsOf(file: string): readonly string[] {
   return [...readFileSync(file, 'utf8').matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
     heading
+      .replaceAll(/\]\([^)]*\)/g, '')
       .toLowerCase()
       .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
       .replaceAll(' ', '-'),

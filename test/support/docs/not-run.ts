@@ -16,7 +16,7 @@ export const played = [
 ] as const;
 
 export const notPlayed: Readonly<Record<string, string>> = {
-  'docs/operate.md': 'each command is for a problem that these hosts do not have: test/suites/hints',
+  'docs/runbook.md': 'each command is for a problem that these hosts do not have: test/suites/hints',
   'docs/observe-a-cluster.md': 'it begins without agents: test/suites/firstday/observe.test.ts',
   'docs/failover.md': 'the primary stays up: test/cluster/manual-failover.test.ts',
   'docs/observe-to-manage.md': 'the other pages need ha: observe: test/suites/firstday/to-manage.test.ts',
@@ -39,23 +39,21 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/restart-postgresql.md': 'nothing leads: test/cluster/restart.test.ts',
   'docs/security.md': 'there are no certificates: test/cluster/rotation.test.ts',
   'docs/data-directory.md': 'nothing leads: test/cluster/former-primary.test.ts',
-  'docs/formats.md': 'there is no older release: test/suites/upgrade/rolling.test.ts',
+  'docs/upgrade-slotkeeper.md': 'there is no older release: test/suites/upgrade/rolling.test.ts',
   'docs/sizing-and-limits.md': 'there are few slots: test/cluster/many-slots.test.ts',
-  'docs/FACTS.md': 'it has no commands',
   'docs/README.md': 'it has no commands',
+  'docs/settings.md': 'it only names commands',
+  'docs/operate.md': 'it has only links',
+  'docs/formats.md': 'it has only links',
   'docs/rest-api.md': 'it has no commands',
   'docs/how-it-works.md': 'it only names commands',
   'docs/faq.md': 'it only names commands',
-  'docs/development.md': 'for a clone of this repository',
   'docs/tutorial.md': 'it makes its own cluster: test/suites/network/tutorial.test.ts',
   'docs/switchover-and-failover.md':
     'the primary stays up: manual-failover.test.ts, promote.test.ts and handover.test.ts in test/cluster',
   'docs/standby-cluster.md': 'there is one site: test/cluster/long/lost-site.test.ts',
   'docs/glossary.md': 'it only names commands',
   'docs/benchmarks.md': 'for a clone of this repository',
-  'docs/network-lab.md': 'for a clone of this repository',
-  'docs/sweep.md': 'for a clone of this repository',
-  'docs/test-verdict.md': 'it has no commands',
 };
 
 const notRun: readonly (readonly [command: RegExp, why: string])[] = [

@@ -72,7 +72,7 @@ export const storedFileTables: Readonly<Record<string, Readonly<Record<string, r
     'With the WAL': markdownTable(columns, filesIn('wal').map(firstCells)),
     'Beside the data directory': markdownTable(columns, filesIn('side', 'beside').map(firstCells)),
   },
-  'docs/formats.md': {
+  'docs/upgrade-slotkeeper.md': {
     Files: markdownTable(
       ['file', 'if its version is newer'],
       allStoredFiles.filter(isVersioned).map((file) => [nameCell(file), file.ifNewer]),

@@ -92,7 +92,7 @@ export class Agents {
     this.#upgraded.add(member);
   }
 
-  /** Replaces an active agent as docs/formats.md describes. */
+  /** Replaces an active agent as docs/upgrade-slotkeeper.md describes. */
   async replace(member: Member): Promise<void> {
     await this.stop(member, 'SIGUSR2');
     await this.start(member);

@@ -40,7 +40,7 @@ interface Parts {
 /** The port numbers in the names of the relay's sockets. */
 const relayPorts = { n1: 5001, n2: 5002, n3: 5003, old: 5004, connect: 6432 };
 
-/** A managed cluster of three members on a network of its own, with a writer and consumers. See docs/network-lab.md. */
+/** A managed cluster of three members on a network of its own, with a writer and consumers. See development/network-lab.md. */
 export class Lab {
   readonly options: LabOptions;
   readonly network: Network;

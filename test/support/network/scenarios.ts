@@ -92,7 +92,7 @@ function crash(victims: Victims): Scenario {
   };
 }
 
-/** docs/network-lab.md describes each. */
+/** development/network-lab.md describes each. */
 export const scenarios = {
   switchover: (): Scenario => ({
     budgetSeconds: switchoverSeconds,

@@ -1,4 +1,4 @@
-// The sweep: prepare a pair for each major, generate the states from it, and run the chosen ones. See docs/sweep.md.
+// The sweep: prepare a pair for each major, generate the states from it, and run the chosen ones. See development/sweep.md.
 
 import { loadavg } from 'node:os';
 import process from 'node:process';

@@ -27,7 +27,7 @@ async function conclude(referee: Referee, task: Task): Promise<void> {
 
 function throwFailures(): void {
   if (failedVerdicts.length > 0)
-    throw new Error(`verdict (see docs/test-verdict.md): ${failedVerdicts.splice(0).join('\n\n')}`);
+    throw new Error(`verdict (see development/test-verdict.md): ${failedVerdicts.splice(0).join('\n\n')}`);
 }
 
 activity.on('cluster', (cluster, sandbox) => {

@@ -11,8 +11,8 @@ const declared = settingsOfCluster();
 const decode = (document: object) => decodeDynamicConfig(JSON.stringify(document), 'manage');
 
 test('the document has the settings as they are declared', async () => {
-  const written = await readFile(new URL('../../../src/config/SETTINGS.md', import.meta.url), 'utf8');
-  // slotkeeper settings --markdown > src/config/SETTINGS.md
+  const written = await readFile(new URL('../../../docs/settings.md', import.meta.url), 'utf8');
+  // slotkeeper settings --markdown > docs/settings.md
   expect(written).toBe(settingsDocument());
 });
 

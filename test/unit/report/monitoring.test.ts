@@ -21,7 +21,7 @@ describe('alerts', () => {
     expect(textOf('monitoring/alerts.yml')).toBe(alertsDocument());
   });
 
-  const entries = new Set([...textOf('operate.md').matchAll(/^### (\w+)$/gm)].map(([, code]) => code));
+  const entries = new Set([...textOf('runbook.md').matchAll(/^### (\w+)$/gm)].map(([, code]) => code));
 
   test.each(alertRules)('$alert uses metrics that are there, and leads to an entry that is there', (rule) => {
     const { expr, annotations } = rule;

@@ -22,8 +22,8 @@ function said(code: string, how: { readonly json?: boolean } = {}) {
 }
 
 test('the document has the entries as they are declared', async () => {
-  // slotkeeper explain all --markdown > docs/operate.md
-  expect(await readFile(new URL('docs/operate.md', root), 'utf8')).toBe(runbookDocument());
+  // slotkeeper explain all --markdown > docs/runbook.md
+  expect(await readFile(new URL('docs/runbook.md', root), 'utf8')).toBe(runbookDocument());
 });
 
 const indexed: readonly string[] = symptoms.flatMap(({ codes }) => codes);

@@ -1,4 +1,4 @@
-// The situations that slotkeeper exists for. docs/benchmarks.md describes each one.
+// The situations that slotkeeper exists for. development/benchmarks.md describes each one.
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
