@@ -8,6 +8,7 @@ import { currentStatus, flushedThrough, promotesItself } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { lagInElection } from './patroni-election.ts';
 import { replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
+import { withinStreamLag } from './standby-lag.ts';
 import { isSyncStandby } from './sync.ts';
 
 /** If a copy is further behind than this, its consumer gets much more than its last changes again. */
@@ -17,8 +18,8 @@ export const muchBytes = 16n * 1024n * 1024n;
 export const everything = (1n << 64n) - 1n;
 
 /**
- * How much WAL this standby lacks; null = not known, or only what is in transit. The primary's `status` decides, because it has
- * both positions from the same moment.
+ * How much WAL this standby lacks; null = not known, or only what is in transit. Its upstream's measurement decides, because
+ * that has both positions from the same moment.
  */
 export function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   const status = currentStatus(keys);
@@ -26,7 +27,7 @@ export function lackingOn(keys: ClusterKeys, name: string): bigint | null {
   if (status === null || member === null) return null;
   const lead = configIn(keys)?.lead;
   const received = receivedBy(keys, name, member);
-  const lacks = lagInElection(keys, status, received);
+  const lacks = withinStreamLag(keys, name, lagInElection(keys, status, received));
   const unconfirmed = silentStandbysIn(keys).get(name);
   if (unconfirmed !== undefined && !isSyncStandby(keys, name)) return lacks > unconfirmed ? lacks : unconfirmed;
   // Commits that a synchronous standby lacks were never acknowledged. A standby that lacks more than is allowed does not take

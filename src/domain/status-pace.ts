@@ -5,3 +5,6 @@ export const writingPollMs = 2_000;
 
 /** The shortest interval between two writes that only update details, such as the catalog_xmin of a physical slot. */
 export const detailsEveryMs = 5_000;
+
+/** An idle PostgreSQL writes some fifty bytes of WAL now and then, which are not worth a write to Consul. */
+export const driftBytes = 1_024n;

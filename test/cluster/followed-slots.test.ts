@@ -1,9 +1,11 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { type Lsn, parseLsn } from '../../src/domain/lsn.ts';
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
 import { memberSlots, oneStandby, useCluster } from '../support/cluster.ts';
 import {
+  askAgent,
   timeoutMs,
   slotsOn,
   untilAllRun,
@@ -120,6 +122,39 @@ describe.each(oneInCi('last', postgresMajors()))('slots that are followed by nam
       },
       { what: `${slots.join(', ')} to be where they are on the primary`, timeoutMs },
     );
+  }
+
+  test('the shown lag is small for a standby whose key is old, and grows for one that has stalled', async () => {
+    const { agent, server } = cluster().member('beta');
+    const mib = 1024 * 1024;
+    const shownLag = async (): Promise<number> => {
+      const { members } = await askAgent<{ members: { lag?: number }[] }>(cluster().member('alpha'), '/cluster');
+      return members[1]?.lag ?? NaN;
+    };
+    const untilShown = (what: string, isRight: (lag: number) => boolean): Promise<unknown> =>
+      eventually(async () => isRight(await shownLag()), { what, timeoutMs: 10_000 });
+    agent.process().freeze();
+    try {
+      await publishWal(4 * mib);
+      await untilShown('a small lag', (lag) => lag < mib);
+      await server.freeze();
+      await publishWal(4 * mib);
+      await untilShown('the lag of the stalled standby', (lag) => lag >= 4 * mib && lag < 6 * mib);
+    } finally {
+      await server.thaw();
+      agent.process().thaw();
+    }
+  });
+
+  /** Writes so much WAL, and waits until the leader has published its end. */
+  async function publishWal(bytes: number): Promise<void> {
+    const emit = "select pg_logical_emit_message(true, 'filler', repeat('x', $1))::text as lsn";
+    const [row] = await serverOf('alpha').query<{ lsn: string }>(emit, [bytes]);
+    const end: Lsn = parseLsn(row!.lsn)!;
+    await eventually(async () => ((await cluster().read()).status?.value?.optime ?? 0n) >= end, {
+      what: 'the new end of the WAL in status',
+      timeoutMs,
+    });
   }
 
   test('the filter says which by name, by pattern or by plugin; the others go on the standby only', async () => {

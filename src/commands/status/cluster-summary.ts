@@ -5,13 +5,13 @@ import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { type ShownRole, shownRoleIn } from '../../cluster/members.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
 import { verdictsOn } from '../../cluster/slot-table.ts';
+import { standbyLagIn } from '../../cluster/standby-lag.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { type ClusterKeys, type Key, leaderName, type Member } from '../../domain/cluster.ts';
-import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { SlotVerdict, VerdictKind } from '../../domain/slot.ts';
 import { parseUrl } from '../../domain/url.ts';
-import { scheduledSwitchover } from '../../report/rest/cluster.ts';
+import { lagToJson, scheduledSwitchover } from '../../report/rest/cluster.ts';
 import { type MissingMemberJson, missingToJson } from '../../report/summaries/missing-json.ts';
 import { progressSummary, type ProgressSummary } from '../../report/words/operations.ts';
 
@@ -72,8 +72,6 @@ export interface ClusterSummary {
 
 /** `configProblems`: every mistake in the key `config`. */
 export function summarize(scope: string, keys: ClusterKeys, configProblems: readonly Problem[]): ClusterSummary {
-  const leader = leaderName(keys);
-  const optime = keys.status?.value?.optime ?? null;
   const config = configIn(keys);
   const { health, outlook, missing } = assess(keys);
   const concerns = concernsBesideOutlook(assess(keys));
@@ -83,9 +81,7 @@ export function summarize(scope: string, keys: ClusterKeys, configProblems: read
     pause: isPausedIn(keys),
     ...scheduledSwitchover(keys),
     ...progressSummary(keys),
-    members: byName(keys).map(([name, key]) =>
-      summarizeMember(keys, name, shownRoleIn(keys, config, name, key), name === leader ? null : { optime }),
-    ),
+    members: byName(keys).map(([name, key]) => summarizeMember(keys, name, shownRoleIn(keys, config, name, key))),
     missing_members: missing.map(missingToJson),
     health,
     headline: headlineOf(assess(keys)).join(' '),
@@ -98,13 +94,7 @@ function byName(keys: ClusterKeys): readonly (readonly [string, Key<Member>])[] 
   return [...keys.members].sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-/** `behind`: the leader's position; null = the member is the leader. */
-function summarizeMember(
-  keys: ClusterKeys,
-  name: string,
-  role: MemberSummary['role'],
-  behind: { readonly optime: Lsn | null } | null,
-): MemberSummary {
+function summarizeMember(keys: ClusterKeys, name: string, role: MemberSummary['role']): MemberSummary {
   const member = keys.members.get(name)?.value ?? null;
   const address = member?.connUrl == null ? undefined : parseUrl(member.connUrl);
   const verdicts = verdictsOn(keys, name);
@@ -117,7 +107,7 @@ function summarizeMember(
     host: address?.host ?? null,
     port: address?.port ?? null,
     timeline: member?.timeline ?? null,
-    ...(behind === null ? {} : { lag: lagBytes(member?.xlogLocation ?? null, behind.optime) }),
+    ...(name === leaderName(keys) ? {} : { lag: lagToJson(standbyLagIn(keys, name).furthest) }),
     ...(member?.extras == null ? {} : { agent_version: member.extras.agentVersion }),
     ...(member?.site == null ? {} : { site: member.site }),
     tags: member?.tags.raw ?? {},
@@ -137,10 +127,4 @@ function countsOf(verdicts: readonly SlotVerdict[]): MemberSummary['slots'] {
   const counts: Partial<Record<VerdictKind, number>> = {};
   for (const { verdict } of verdicts) counts[verdict.kind] = (counts[verdict.kind] ?? 0) + 1;
   return counts;
-}
-
-/** How far `position` is behind; 0 if it is beyond the last published position. */
-function lagBytes(position: Lsn | null, published: Lsn | null): number | 'unknown' {
-  if (position === null || published === null) return 'unknown';
-  return position >= published ? 0 : Number(published - position);
 }

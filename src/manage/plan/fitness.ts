@@ -2,6 +2,7 @@ import { isTaggedOut } from '../../cluster/candidates.ts';
 import { unknownConfigReason } from '../../cluster/config.ts';
 import { flushedThrough } from '../../cluster/members.ts';
 import { slotsToKeep } from '../../cluster/slot-risk.ts';
+import { withinStreamLag } from '../../cluster/standby-lag.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { lagBehind } from '../../domain/lag.ts';
@@ -193,6 +194,16 @@ function flushedAtLeader(view: View, { receiver, settings }: ServerLook): Lsn {
   return isFed && !holdsLeader(view) ? flushedThrough(keys, settings.primarySlotName) : 0n;
 }
 
+/** The lag that `maximum_lag_on_failover` limits. An election uses only positions that this standby is known to have. */
+function unreceivedBytes(view: View, look: ServerLook): bigint {
+  const { keys } = view.consul;
+  const lag = lagBehind(view.memory.lastStatus, maxLsn(furthest(look), flushedAtLeader(view, look)));
+  const isInElection = view.memory.lead.vacant !== null || holdsLeader(view);
+  if (keys === null || isInElection || look.receiver?.status !== 'streaming') return lag;
+  // The leader's `status` has no position of a standby in a cascade.
+  return withinStreamLag(keys, view.self.name, lag);
+}
+
 /**
  * Which written WAL this standby lacks, or has in a different version (L2). Checked again while this member holds the leader key,
  * because it may have taken the key after missing another leader's whole term.
@@ -203,7 +214,7 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
   if (isManualFailover(view)) return null;
   const { maximumLagOnFailoverBytes, checkTimeline } = config.lead;
   const position = furthest(look);
-  const lag = lagBehind(view.memory.lastStatus, maxLsn(position, flushedAtLeader(view, look)));
+  const lag = unreceivedBytes(view, look);
   // Commits that a synchronous standby lacks were never acknowledged.
   const mayBeLost = synchronyIn(view.consul.keys, view.config).kind === 'off';
   if (mayBeLost && isStatusLost(view)) return { code: 'lags', bytes: null, allowed: maximumLagOnFailoverBytes };

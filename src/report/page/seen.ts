@@ -1,8 +1,8 @@
 import { writingWithoutConsul } from '../../agent/plan/writing.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
 import type { Writing } from '../../cluster/outlook.ts';
+import { standbyLagIn } from '../../cluster/standby-lag.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
-import type { Lsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { Role } from '../../domain/server.ts';
 import type { SlotVerdict } from '../../domain/slot.ts';
@@ -77,11 +77,11 @@ const mostSlots = 200;
 export function sampleOf(keys: ClusterKeys | null, atWallMs: number): Sample {
   const status = currentStatus(keys);
   if (keys === null || status === null) return { atWallMs, written: null, lags: new Map(), kept: new Map() };
-  const behind = (position: Lsn): number => Math.max(0, Number(status.optime - position));
   const leader = leaderName(keys);
-  const lags = [...keys.members].flatMap(([name, { value }]) => {
-    const replayed = value?.replayLsn ?? value?.xlogLocation ?? null;
-    return name === leader || replayed === null ? [] : [[name, behind(replayed)] as const];
+  const lags = [...keys.members.keys()].flatMap((name) => {
+    const { replay, furthest } = standbyLagIn(keys, name);
+    const lag = replay ?? furthest;
+    return name === leader || lag === null ? [] : [[name, Number(lag)] as const];
   });
   const kept = [...retainedBySlot(keys)].sort(([, a], [, b]) => b - a).slice(0, mostSlots);
   return { atWallMs, written: Number(status.optime), lags: new Map(lags), kept: new Map(kept) };

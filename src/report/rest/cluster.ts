@@ -1,9 +1,10 @@
 import { roleIn } from '../../cluster/members.ts';
 import { missingMembersIn } from '../../cluster/roster.ts';
 import { replicationStateIn } from '../../cluster/silent-standbys.ts';
+import { standbyLagIn } from '../../cluster/standby-lag.ts';
 import { pendingRestartToJson } from '../../consul/codec/pending-restart.ts';
 import { scheduledRestartToJson } from '../../consul/codec/restart.ts';
-import { type ClusterKeys, leaderName, type Member } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { formatLsn, type Lsn } from '../../domain/lsn.ts';
 import { parseUrl } from '../../domain/url.ts';
 import { configOf, isPaused } from '../../turn/select.ts';
@@ -15,15 +16,13 @@ import { contactStatus } from './member-status.ts';
 export function answerCluster({ turn: { view }, nowMs }: AnswerContext): Answer {
   const { keys, contact } = view.consul;
   if (keys === null) return nothingRead();
-  const leader = leaderName(keys);
-  const optime = keys.status?.value?.optime ?? keys.optimeLeader?.value ?? 0n;
   const names = [...keys.members.keys()].sort();
   const config = configOf(view);
   const missing = missingMembersIn(keys).map(missingToJson);
   return json(200, {
     members: names.map((name) => {
       const key = keys.members.get(name);
-      return memberToJson(keys, name, roleIn(keys, config, name, key), name === leader ? null : optime);
+      return memberToJson(keys, name, roleIn(keys, config, name, key));
     }),
     ...(isPaused(view) ? { pause: true } : {}),
     ...scheduledSwitchover(keys),
@@ -55,21 +54,16 @@ export function scheduledSwitchover({ failover }: ClusterKeys): {
 }
 
 /**
- * `optime`: the leader's position, from which lag is computed; null = the member is the leader. Every member needs a
- * timeline (0 = not known) and every standby a lag. Without them, check_patroni reports nothing about the other members
- * either.
+ * Every member needs a timeline (0 = not known) and every standby a lag. Without them, check_patroni reports nothing about the
+ * other members either.
  */
-function memberToJson(
-  keys: ClusterKeys,
-  name: string,
-  role: string,
-  optime: Lsn | null,
-): Readonly<Record<string, unknown>> {
+function memberToJson(keys: ClusterKeys, name: string, role: string): Readonly<Record<string, unknown>> {
+  const lags = name === leaderName(keys) ? {} : lagsOf(keys, name);
   const key = keys.members.get(name);
   const member = key?.value ?? null;
   if (member === null) {
     const problem = key?.problem ?? 'the key cannot be read';
-    return { name, role, state: 'unknown', problem, timeline: 0, ...(optime === null ? {} : lagsOf(nowhere, optime)) };
+    return { name, role, state: 'unknown', problem, timeline: 0, ...lags };
   }
   return {
     name,
@@ -86,32 +80,31 @@ function memberToJson(
     ...(member.scheduledRestart === null ? {} : { scheduled_restart: scheduledRestartToJson(member.scheduledRestart) }),
     ...(member.site === null ? {} : { site: member.site }),
     ...(Object.keys(member.tags.raw).length > 0 ? { tags: member.tags.raw } : {}),
-    ...(optime === null ? {} : lagsOf(member, optime)),
+    ...lags,
   };
 }
-
-const nowhere = { receiveLsn: null, replayLsn: null, xlogLocation: null };
 
 /** The received and replayed positions of a standby, and the single position of older versions, each with its lag. */
-function lagsOf(
-  { receiveLsn, replayLsn, xlogLocation }: Pick<Member, keyof typeof nowhere>,
-  optime: Lsn,
-): Readonly<Record<string, unknown>> {
-  const received = lagOf(receiveLsn, optime);
-  const replayed = lagOf(replayLsn, optime);
+function lagsOf(keys: ClusterKeys, name: string): Readonly<Record<string, unknown>> {
+  const member = keys.members.get(name)?.value;
+  const { receive, replay, furthest } = standbyLagIn(keys, name);
   return {
-    receive_lsn: received.lsn,
-    receive_lag: received.lag,
-    replay_lsn: replayed.lsn,
-    replay_lag: replayed.lag,
-    ...lagOf(xlogLocation, optime),
+    receive_lsn: positionToJson(member?.receiveLsn ?? null),
+    receive_lag: lagToJson(receive),
+    replay_lsn: positionToJson(member?.replayLsn ?? null),
+    replay_lag: lagToJson(replay),
+    lsn: positionToJson(member?.xlogLocation ?? null),
+    lag: lagToJson(furthest),
   };
 }
 
-/** Patroni's `unknown` for a position that is not known. */
-function lagOf(location: Lsn | null, optime: Lsn): { readonly lsn: string; readonly lag: number | 'unknown' } {
-  if (location === null) return { lsn: 'unknown', lag: 'unknown' };
-  return { lsn: formatLsn(location), lag: Number(optime > location ? optime - location : 0n) };
+function positionToJson(position: Lsn | null): string {
+  return position === null ? 'unknown' : formatLsn(position);
+}
+
+/** Patroni's `unknown` for a lag that is not known. */
+export function lagToJson(bytes: bigint | null): number | 'unknown' {
+  return bytes === null ? 'unknown' : Number(bytes);
 }
 
 function addressOf(connUrl: string | null): Readonly<Record<string, unknown>> {

@@ -1,11 +1,12 @@
 import { maximumLagOf } from '../../cluster/config.ts';
 import { patroniNameOf } from '../../cluster/patroni-election.ts';
 import { listedRole } from '../../cluster/quorum.ts';
+import { withinStreamLag } from '../../cluster/standby-lag.ts';
 import { isSyncStandby } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { lagBehind } from '../../domain/lag.ts';
 import { sentenceOf } from '../../domain/reason.ts';
-import { replicationStateOf } from '../../domain/server.ts';
+import { furthestOf, replicationStateOf } from '../../domain/server.ts';
 import { ownDataReplaced } from '../../manage/view/own-data.ts';
 import { receivesNoWalBecause } from '../../manage/view/receives-no-wal.ts';
 import { leadDeadlineMs } from '../../manage/view/write-guard.ts';
@@ -146,11 +147,24 @@ export function replicationState(local: LocalView): string | null {
   return look === null ? null : replicationStateOf(look);
 }
 
-/** Whether a standby is within `mostBytes` of the leader's last published position; null = any distance will do. */
+/** The bytes of changes that this standby has not replayed (`apply`) or not received (`write`). */
+function ownLag(view: View, mode: 'apply' | 'write'): bigint {
+  const { keys } = view.consul;
+  const status = keys?.status?.value ?? null;
+  const look = freshLook(view.local);
+  if (keys === null || status === null || look?.receiver?.status !== 'streaming') {
+    const last = view.local.look;
+    return lagBehind(status, (mode === 'write' ? last?.receivedLsn : last?.replayedLsn) ?? 0n);
+  }
+  const received = furthestOf(look) ?? 0n;
+  // The leader's position can be seconds newer than the last poll here.
+  const unreceived = withinStreamLag(keys, view.self.name, lagBehind(status, received));
+  return mode === 'write' ? unreceived : unreceived + lagBehind(status, look.replayedLsn ?? 0n, received);
+}
+
+/** Whether a standby is within `mostBytes` of the leader; null = any distance will do. */
 function isNear(view: View, mode: 'apply' | 'write', mostBytes: bigint | null): HealthAnswer {
-  const look = view.local.look;
-  const reached = (mode === 'write' ? look?.receivedLsn : look?.replayedLsn) ?? 0n;
-  const lag = lagBehind(view.consul.keys?.status?.value ?? null, reached);
+  const lag = ownLag(view, mode);
   if (mostBytes === null || lag <= mostBytes) return yes;
   return no(`the standby is ${lag} bytes behind (${mode}); the limit is ${mostBytes}`);
 }

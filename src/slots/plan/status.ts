@@ -33,6 +33,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, tableSyncSlotPattern } from '../../domain/slot.ts';
+import { driftBytes } from '../../domain/status-pace.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import {
   beginningOf,
@@ -298,8 +299,6 @@ function lossOf(look: ServerLook, name: string, isSameServer: boolean): string {
   return isSameServer ? dropped : 'it was not on the server that was promoted';
 }
 
-/** An idle PostgreSQL writes some fifty bytes of WAL now and then, which are not worth a write to Consul. */
-const driftBytes = 1_024n;
 /** How often `status` confirms that an idle remote primary still answers. */
 const remoteNewsMs = 30_000;
 

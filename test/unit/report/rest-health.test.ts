@@ -218,7 +218,7 @@ test('liveness fails when the loop has stopped for ttl on a primary, twice that 
   expect((await rest.get('/liveness')).status).toBe(503);
 });
 
-test('/cluster has Patroni’s fields, and lag counted from the leader’s position', async () => {
+test('/cluster has Patroni’s fields, and the lag of each standby’s slot on the leader', async () => {
   const rest = await startRest();
   const { members } = someKeys();
   const broken = aKey<Member>(null, { problem: 'the key members/gamma is not JSON' });
@@ -251,11 +251,11 @@ test('/cluster has Patroni’s fields, and lag counted from the leader’s posit
       port: 5432,
       timeline: 1,
       receive_lsn: '0/5000',
-      receive_lag: 0,
+      receive_lag: 0x1000,
       replay_lsn: '0/4F00',
-      replay_lag: 256,
+      replay_lag: 0x1100,
       lsn: '0/4F00',
-      lag: 256,
+      lag: 0x1000,
     },
     {
       name: 'delta',
