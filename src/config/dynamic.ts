@@ -47,6 +47,7 @@ import { leadSettings, observedLead } from './lead.ts';
 import { misplacedFinding, type MisplacedKey, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
+import { asksForPatroniGate, patroniGateKey, reportLostGate } from './patroni-gate.ts';
 import { pathText, problemsOf, type Wording } from './problems.ts';
 import { readPublications } from './publications.ts';
 import { readTimes, timeSettings } from './times.ts';
@@ -193,8 +194,12 @@ function checkKeys(document: Readonly<Record<string, unknown>>, place: Place, re
     ...olderSlotKeys,
   ];
   const [common, all] = [topLevel(null), topLevel('manage')];
-  if (reader === 'manage') reportUnknownKeys(document, place, all);
-  else reportUnknownKeys(document, place, [...all, ...patroniKeys], common);
+  if (reader === 'manage') {
+    reportUnknownKeys(document, place, [...all, patroniGateKey], all);
+    reportLostGate(document, place);
+  } else {
+    reportUnknownKeys(document, place, [...all, ...patroniKeys, patroniGateKey], common);
+  }
   const checkSlots = (slots: unknown, at: Place): void => {
     for (const [name, slot] of Object.entries(isMap(slots) ? slots : {}))
       if (isMap(slot)) reportUnknownKeys(slot, child(at, name), slotFields);
@@ -293,6 +298,7 @@ function readConfig(
   return {
     ...times,
     ...format,
+    ...(asksForPatroniGate(document) ? { patroniKeepsGate: true } : {}),
     pause,
     slots,
     ignoreSlots: matchers.map(matcherOf),
@@ -400,7 +406,8 @@ function isMeantFor(document: Readonly<Record<string, unknown>>, slot: unknown):
 
 const wording: Wording = {
   place: (path) => `cluster configuration: ${pathText(path)}`,
-  fix: ({ kind, path, allowed, meant, isMissed }) => {
+  fix: ({ kind, path, allowed, meant, isMissed, replacement }) => {
+    if (replacement !== undefined) return step.correctSetting(replacement.path, replacement.value);
     // Removing a misspelled or misplaced key would put the default in the place of the setting that was meant.
     if (meant !== undefined || isMissed === true) return '`slotkeeper edit-config`';
     // --set has no way to quote a part of a path.

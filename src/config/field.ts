@@ -28,6 +28,8 @@ export interface Finding {
   readonly used?: string;
   /** The ignored key declares a slot or a safeguard, so only part of the configuration is in effect. */
   readonly isMissed?: true;
+  /** The setting that restores the protection which the ignored key gave. */
+  readonly replacement?: { readonly path: string; readonly value: string };
 }
 
 /** The position of a field in the document, and the function that takes its findings. */

@@ -37,7 +37,9 @@ function isError(finding: Finding): boolean {
 
 /** Whether all findings are about keys that nothing reads, and that are no misspelling. Patroni's files have such keys. */
 export function areHarmless(findings: readonly Finding[]): boolean {
-  return findings.every((finding) => finding.kind === 'unused' && finding.meant === undefined && !isError(finding));
+  return findings.every(
+    (finding) => finding.kind === 'unused' && (finding.meant ?? finding.replacement) === undefined && !isError(finding),
+  );
 }
 
 /** Marks the stray keys that have a slot's declaration in them, as after an error in indentation. */

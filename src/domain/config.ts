@@ -132,6 +132,8 @@ export interface DynamicConfig {
   readonly pause: boolean;
   /** `status` may have format version 2 although version 1 would fit; absent = no. */
   readonly compactStatus?: true;
+  /** A Patroni that manages the cluster is asked to make consumers wait for its synchronous standbys; absent = no. */
+  readonly patroniKeepsGate?: true;
   readonly slots: ReadonlyMap<string, DeclaredSlot>;
   /** Slots whose entries have errors; absent = none. They are not in `slots`, and must not be dropped for that. */
   readonly invalidSlots?: ReadonlySet<string>;

@@ -27,6 +27,7 @@ import { clusterFindings, type Finding, localFindings, foldedFindings, merged, r
 import { consulFindings } from './consul-checkup.ts';
 import { dataFindings } from './data-checkup.ts';
 import { environmentFindings } from './environment-checkup.ts';
+import { patroniGateFindings } from './gate-checkup.ts';
 import { memberFindings } from './member-checkup.ts';
 import { patroniHookFindings } from './patroni-hook.ts';
 import { restartFindings } from './restart-checkup.ts';
@@ -36,6 +37,7 @@ import { subscriptionFindings } from './subscription-checkup.ts';
 import { takeoverLines } from './takeover/difference.ts';
 import { previewTakeover } from './takeover/preview.ts';
 import { streamFindings } from './takeover/streams.ts';
+import { firstSlotFindings } from './template-checkup.ts';
 import { upkeepFindings } from './upkeep-checkup.ts';
 
 /**
@@ -149,7 +151,9 @@ export async function examine(
   const reported = keys.members.get(self.name)?.value?.extras?.problems ?? [];
   const checked = [
     ...clusterFindings(keys, ofPatroni),
+    ...firstSlotFindings(turn.view),
     ...localFindings(turn).filter(({ subject }) => !(needsMemory.has(subject) && reported.includes(subject))),
+    ...patroniGateFindings(turn.view),
     ...others.flatMap((name) => memberFindings(keys, name)),
   ];
   // What was just found here is newer and more exact. The running agent also knows what has failed, or has lasted too long.

@@ -1,6 +1,8 @@
 import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
+import { configIn } from '../../cluster/config.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
+import { isBesidePatroni } from '../../cluster/patroni-election.ts';
 import { leaderName, type ClusterKeys, type SlotHistoryEntry } from '../../domain/cluster.ts';
 import { isProved } from '../../domain/loss.ts';
 import type { Lsn } from '../../domain/lsn.ts';
@@ -48,6 +50,8 @@ export function describeGate(keys: ClusterKeys): string {
   const extras = currentStatus(keys)?.extras ?? null;
   if (extras === null) return `unknown: ${slotsUnknownBecause(keys) ?? 'the leader is not a slotkeeper agent'}`;
   const { gate } = extras;
+  if (gate === null && isBesidePatroni(keys) && configIn(keys)?.patroniKeepsGate === true)
+    return 'left to Patroni by manage_synchronized_standby_slots, which Patroni 4.1.5 and older ignore';
   if (gate === null)
     return 'not enforced: failover_slots.standby_slot_names is not set, so consumers wait for no standby';
   if (gate.enforcedBy === null)
