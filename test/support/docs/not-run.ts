@@ -24,6 +24,7 @@ export const notPlayed: Readonly<Record<string, string>> = {
   'docs/versions.md': 'it only names commands',
   'docs/beside-patroni.md': 'there is no Patroni: test/suites/patroni/beside.test.ts',
   'docs/instead-of-patroni.md': 'there is no Patroni: test/suites/adoption/patroni.test.ts',
+  'docs/instead-of-pg-failover-slots.md': 'there is no such extension',
   'docs/differences-from-patroni.md': 'there is no Patroni: test/suites/patroni/configuration.test.ts',
   'docs/backups.md': 'there is neither an archive nor a backup: test/unit/commands/backup-info.test.ts',
   'docs/upgrade-postgresql.md': 'nothing leads, and there is no newer PostgreSQL: test/suites/majors/upgrade.test.ts',
