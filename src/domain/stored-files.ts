@@ -88,7 +88,7 @@ export const storedFiles = {
     place: 'data',
     format: 'slotNotes',
     afterCopy: 'deleted',
-    contents: 'slot notes for [restores](backups.md)',
+    contents: 'slot notes for restores',
     ifNewer: '`restore-slots` fails; the agent writes its notes only to the WAL',
   },
   term: {

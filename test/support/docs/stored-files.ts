@@ -45,7 +45,7 @@ function fateCells(file: StoredFile): readonly string[] {
   const words = {
     deleted: 'deleted',
     restored: "this member's own",
-    chosen: '[either](#rewind-and-reinit)',
+    chosen: '[either](../docs/data-directory.md#rewind-and-reinit)',
     untouched: 'not cleaned up',
   };
   const { afterCopy } = 'afterCopy' in file ? file : storedFiles.fileCopy;
@@ -64,9 +64,9 @@ const withFate = (files: readonly StoredFile[]): readonly string[] =>
     files.map((file) => [...firstCells(file), ...fateCells(file)]),
   );
 
-/** The manual's tables of stored files, by page and heading. */
+/** The tables of stored files, by page and heading. */
 export const storedFileTables: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
-  'docs/data-directory.md': {
+  'development/stored-files.md': {
     'In the data directory': withFate(filesIn('data', 'file_copy')),
     'With the configuration': withFate(filesIn('config', 'suffix')),
     'With the WAL': markdownTable(columns, filesIn('wal').map(firstCells)),
