@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.scope }} has two primaries'
-          description: 'Immediately stop PostgreSQL on all but one of them; the message says which. Keep a copy of each stopped server''s data directory, because clients may have written there. Then rejoin each of them as a standby, as "Rejoin the former primary" in the manual describes. Risk: the commits that only the stopped server has are then on no running one; data that only the rebuilt member has is lost'
+          description: "Immediately stop PostgreSQL on all but one of them; the message says which. Keep a copy of each stopped server's data directory, because clients may have written there. Then, with `ha: observe`, run `slotkeeper rejoin` on each of them as the server's user. Risk: the commits that only the stopped server has are then on no running one; data that only the rebuilt member has is lost"
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#two_primaries'
       - alert: SlotkeeperConsulSilent
         expr: slotkeeper_consul_contact_age_seconds > 120

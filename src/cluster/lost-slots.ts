@@ -71,5 +71,5 @@ function handoverTo(keys: ClusterKeys, leader: string, standby: string): Hint {
   const needsFailover = needsSyncStandby(keys, configIn(keys)) && !isSyncStandby(keys, name);
   if (promotesItself(keys)) return needsFailover ? step.failover(null, standby, false) : step.switchover(standby);
   if (isBesidePatroni(keys)) return needsFailover ? step.patroniFailover(null, name) : step.patroniSwitchover(name);
-  return hint`${step.stopPrimary(leader, null)}, then ${step.promote(standby)}`;
+  return hint`${step.demote(leader, standby)}, then ${step.promote(standby)}`;
 }

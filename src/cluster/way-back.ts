@@ -7,7 +7,7 @@ import { anySite } from '../domain/hints/site.ts';
 import { step } from '../domain/hints/steps.ts';
 import { hints } from '../domain/runbook/problems.ts';
 import { rankingIn } from './known-servers.ts';
-import { addressOf, lastLeaderIn } from './members.ts';
+import { lastLeaderIn } from './members.ts';
 import { isBesidePatroni } from './patroni-election.ts';
 import { keepHint, runsText, startHint, vacancyHint } from './ranking-words.ts';
 import { compareEnds, type KnownServer } from './ranking.ts';
@@ -18,6 +18,7 @@ export function stoppedServerHint(keys: ClusterKeys, name: string): Advice | nul
   const { answer } = ranking;
   const server = ranking.order.find((each) => each.name === name && each.state === 'stopped');
   if (server === undefined) return null;
+  if (answer.kind === 'keep' && isDemoted(keys, server, answer.server)) return step.rejoin(name);
   if (server.role === 'standby') return startHint(keys, server);
   if (answer.kind === 'keep') return besidePrimary(keys, server, answer.server);
   if (server.isSuperseded)
@@ -26,6 +27,16 @@ export function stoppedServerHint(keys: ClusterKeys, name: string): Advice | nul
   if (isEqual || (answer.kind === 'none' && name === (lastLeaderIn(keys) ?? name)))
     return hint`make sure that no standby has been promoted, also none without a running agent; then ${startHint(keys, server)}`;
   return vacancyHint(keys, ranking);
+}
+
+/** `slotkeeper demote` leaves a standby that has no upstream, so a start alone does not bring it back. */
+function isDemoted(keys: ClusterKeys, { name, role, timeline }: KnownServer, primary: KnownServer): boolean {
+  if (role !== 'standby' || primary.name !== leaderName(keys) || isBesidePatroni(keys)) return false;
+  return hasLed(keys, name) && (timeline ?? Infinity) < (primary.timeline ?? 0);
+}
+
+function hasLed(keys: ClusterKeys, name: string): boolean {
+  return keys.leaderHistory?.value?.some((tenure) => tenure.leader === name) === true;
 }
 
 function besidePrimary(keys: ClusterKeys, { name, timeline }: KnownServer, primary: KnownServer): Advice {
@@ -43,13 +54,12 @@ function besidePrimary(keys: ClusterKeys, { name, timeline }: KnownServer, prima
 /** Null = nothing shows that this standby still follows a former primary. */
 export function repointHint(keys: ClusterKeys, name: string, upstream: string | null): Advice | null {
   const leader = keys.members.get(leaderName(keys) ?? '');
-  const address = leader === undefined ? null : addressOf(leader);
   const standby = keys.members.get(name)?.value;
-  if (address === null || standby?.extras?.observes !== true || isBesidePatroni(keys)) return null;
+  if (leader === undefined || standby?.extras?.observes !== true || isBesidePatroni(keys)) return null;
   // A member key ends with its host. Then only the timeline shows that the standby has not followed the promotion.
-  const isLeftBehind = (standby.timeline ?? Infinity) < (leader?.value?.timeline ?? 0);
+  const isLeftBehind = (standby.timeline ?? Infinity) < (leader.value?.timeline ?? 0);
   const followsFormer = upstream === null ? isLeftBehind : isStoppedFormerPrimary(keys, upstream);
-  return followsFormer ? hints.no_stream.formerPrimary({ ...anySite, member: name }, address.host, address.port) : null;
+  return followsFormer ? hints.no_stream.formerPrimary({ ...anySite, member: name }) : null;
 }
 
 /** Whether this member led before the present leader, and its server is down. It may still have a primary's data. */
@@ -58,5 +68,5 @@ export function isStoppedFormerPrimary(keys: ClusterKeys, name: string): boolean
   const member = keys.members.get(name)?.value;
   if (leader === null || leader === name || member?.extras?.observes !== true || isBesidePatroni(keys)) return false;
   const isDown = member.state !== 'running' && member.role !== 'replica';
-  return isDown && keys.leaderHistory?.value?.some((tenure) => tenure.leader === name) === true;
+  return isDown && hasLed(keys, name);
 }

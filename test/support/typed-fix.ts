@@ -9,7 +9,7 @@ import { findConsul } from '../sandbox/locate.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { run } from '../sandbox/run.ts';
 
-const sql = /^(?:ALTER|COMMIT|COPY|GRANT|ROLLBACK|SELECT) /;
+const sql = /^(?:ALTER|COMMIT|GRANT|ROLLBACK|SELECT) /;
 
 /** The commands in what mends something, in their order. */
 export function commandsIn(fix: Advice): readonly string[] {

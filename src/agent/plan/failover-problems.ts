@@ -56,6 +56,7 @@ function obstacleFix(view: View, obstacle: PromotionObstacle): Advice {
     case 'missing':
       if (obstacle.path.startsWith('pg_tblspc/')) return fixes.tablespace(site);
       if (obstacle.path === 'standby.signal') return fixes.signal;
+      if (obstacle.path === 'global/pg_control') return fixes.control(site);
       return obstacle.path === 'postmaster.pid' ? fixes.pidFile(site) : fixes.file(site);
     case 'catalogs':
       return fixes.catalogs(site);

@@ -218,9 +218,7 @@ export function findingLines(
         .filter((finding) => finding.member === member && !optional.includes(finding))
         .flatMap((finding) => linesOf(finding, fitting)),
     ]),
-    ...(optional.length === 0
-      ? []
-      : ["Not needed to protect slots, only for the manual's steps to rejoin a former primary"]),
+    ...(optional.length === 0 ? [] : ['Not needed to protect slots, only for slotkeeper rejoin']),
     ...optional.flatMap((finding) => linesOf({ ...finding, subject: finding.member ?? scope }, fitting, optionalMark)),
     ...worst.flatMap((line) => adviceLines('', line, fitting)),
     `${count('error')}, ${count('warning')}`,

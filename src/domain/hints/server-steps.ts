@@ -9,7 +9,8 @@ const rebuildRisk = 'data that only the rebuilt member has is lost';
 const promotionRisk = 'any commit that the new primary lacks is lost';
 const secondPrimaryRisk = 'if another server is the primary, two accept writes';
 const switchoverRisk = 'writes are interrupted for a moment';
-const rejoinPage = '"Rejoin the former primary" in the manual';
+const rewindRisk =
+  'if that standby has diverged, the command offers a rewind, which discards the commits and slots that only it has';
 
 export const serverSteps = named({
   startStandby: (member: string = '<member>') =>
@@ -28,10 +29,21 @@ export const serverSteps = named({
       member,
       'the commits that only the stopped server has are then on no running one',
     ),
-  rejoin: (member: string = '<member>') =>
-    byHand(`rejoin ${inProse(member)} as a standby, as ${rejoinPage} describes`, member, rebuildRisk),
+  rejoin: (member: string = '<member>') => run(shell`slotkeeper rejoin`, onHost(member, 'server'), rebuildRisk),
+  /** For a standby that runs. The command finds the primary itself, so it is still right after a further failover. */
+  repoint: (member: string = '<member>') => run(shell`slotkeeper rejoin`, onHost(member, 'server'), rewindRisk),
   rebuildStandby: (member: string = '<member>') =>
-    byHand(`rebuild ${inProse(member)} from a new base backup`, member, rebuildRisk),
+    run(shell`slotkeeper rejoin --rebuild`, onHost(member, 'server'), rebuildRisk),
+  /** `rejoin` replaces only data that it can identify as this cluster's. */
+  moveDataAway: (member: string = '<member>') =>
+    byHand(`stop PostgreSQL on ${inProse(member)} and move its data directory away`, member, rebuildRisk),
+  /** With the successor's name, the command is refused on every host once that switchover is done. */
+  demote: (member: string = '<member>', candidate: string = '<standby>') =>
+    run(
+      shell`slotkeeper demote --candidate ${candidate}`,
+      onHost(member, 'server'),
+      'writes are refused until a standby is promoted',
+    ),
   deleteSlotFiles: (member: string = '<member>', slot: string = '<slot>') =>
     byHand(
       `stop PostgreSQL on ${inProse(member)}, delete pg_replslot/${inProse(slot)} in its data directory, and start it`,

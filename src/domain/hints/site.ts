@@ -82,6 +82,12 @@ export function rebuild({ mode, scope, member, patroniName }: Site): Hint {
   return mode === 'beside' ? step.patroniReinit(scope, patroniName) : step.rebuildStandby(member);
 }
 
+/** The same for data that `slotkeeper rejoin --rebuild` refuses: that of another cluster, or without the files that identify it. */
+export function rebuildUnidentified(site: Site): Hint {
+  if (site.mode === 'manage' || site.mode === 'beside') return rebuild(site);
+  return hint`${step.moveDataAway(site.member)}, then ${step.rebuildStandby(site.member)}`;
+}
+
 export function dropSlot({ role, member }: Pick<Site, 'role' | 'member'>, slot: string): Hint {
   return role === 'primary' ? step.dropOnPrimary(slot) : step.dropOnStandby(member, slot);
 }

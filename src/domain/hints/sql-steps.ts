@@ -3,7 +3,7 @@
 // Each works at the prompt of psql and after `psql -c`. The latter takes no backslash command after SQL, and runs its statements
 // in one transaction, which `ALTER SYSTEM` refuses. So the reload is a step of its own.
 
-import { type Command, identifiers, serverIdentifier, settingNames, shell, sql } from '../../base/command.ts';
+import { identifiers, serverIdentifier, settingNames, shell, sql } from '../../base/command.ts';
 import { heartbeat } from '../heartbeat.ts';
 import { copyTableAgain } from '../table-sync.ts';
 import { anywhere, named, onHost, run, sqlOn, sqlOnPrimary } from './define.ts';
@@ -17,18 +17,6 @@ const anyRole = '"<role>"';
 const dropRisk = 'whatever still needs a dropped slot cannot continue';
 const preparedRisk = 'the other participants of that transaction may have decided otherwise';
 
-/**
- * `ALTER SYSTEM` takes only a constant and cannot run in a function, and the old value may contain a password that no hint may show.
- * So the server appends the new value to the file itself, as `pg_basebackup -R` does. COPY doubles backslashes as that file needs.
- */
-function appendAddress(host: string, port: number | string): Command {
-  const line = sql`format('primary_conninfo = ''%s''', replace(old || ${` host=${host} port=${port}`}, '''', ''''''))`;
-  const isAllowed = sql`current_setting('allow_alter_system', true) IS DISTINCT FROM 'off'`;
-  const hasPlainAddress = sql`NOT old ~ '^postgres(ql)?:|hostaddr'`;
-  const query = `SELECT ${line.text} FROM current_setting('primary_conninfo') old WHERE ${hasPlainAddress.text} AND ${isAllowed.text}`;
-  return { text: `COPY (${query}) TO PROGRAM '(echo; cat) >> postgresql.auto.conf';` };
-}
-
 const statements = named({
   alterSystem: (member: string, name: string, value: ParameterValue) =>
     run(
@@ -36,9 +24,6 @@ const statements = named({
       sqlOn(member),
     ),
   resetSystem: (member: string, name: string) => run(sql`ALTER SYSTEM RESET ${settingNames([name])};`, sqlOn(member)),
-  /** The last host and port take effect, so the standby keeps its other options. That does not hold for a URI or `hostaddr`. */
-  repoint: (member: string = '<member>', host: string = '<host>', port: number | string = '<port>') =>
-    run(appendAddress(host, port), sqlOn(member)),
   reloadServer: (member: string = '<member>') => run(sql`SELECT pg_reload_conf();`, sqlOn(member)),
   /** The file's last line may lack its newline. */
   admitLogin: (member: string = '<member>', line: string = '<line>', file: string = 'pg_hba.conf') =>

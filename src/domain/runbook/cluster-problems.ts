@@ -44,7 +44,7 @@ export const clusterProblems = {
   two_primaries: {
     means: 'Split brain: two servers report that they are the primary. Both may accept writes, which cannot be merged.',
     byItself: 'No slot is changed until only one primary remains.',
-    toDo: hint`Immediately ${example.stopPrimary('all but one of them')}; the message says which. Keep a copy of each stopped server's data directory, because clients may have written there. Then ${example.rejoin('each of them')}.`,
+    toDo: hint`Immediately ${example.stopPrimary('all but one of them')}; the message says which. Keep a copy of each stopped server's data directory, because clients may have written there. Then, with \`ha: observe\`, ${example.rejoin('each of them')}.`,
     over: '`slotkeeper list` shows one primary.',
   },
   older_timeline: {
@@ -54,7 +54,7 @@ export const clusterProblems = {
       'Its agent does not take the leader key, so Consul and the REST API send no client to it. It still accepts the writes of clients that connect directly.',
     toDo: ({ member }) =>
       hint`${step.stopPrimary(member, null)}, and start the newer primary and its agent; if that server is lost for good, run \`slotkeeper explain older_timeline\``,
-    also: hint`If it is lost, promote one of its standbys. Afterwards ${example.rejoin()}. Only if all those servers are lost, or you have chosen to give up their commits, ${example.forgetNewerTimeline()}: this server then leads. In an empty Consul, stop the agents of the members on the later timeline instead. A standby that is on the later timeline cannot follow it, so ${example.rebuildStandby('<standby>')}.`,
+    also: hint`If it is lost, promote one of its standbys. Afterwards, with \`ha: observe\`, ${example.rejoin()}. Only if all those servers are lost, or you have chosen to give up their commits, ${example.forgetNewerTimeline()}: this server then leads. In an empty Consul, stop the agents of the members on the later timeline instead. A standby that is on the later timeline cannot follow it, and must be rebuilt: with \`ha: observe\`, ${example.rebuildStandby('<standby>')}.`,
   },
   unproven_data: {
     means:
@@ -140,10 +140,7 @@ export const clusterProblems = {
       ],
       formerPrimary: [
         'If it still follows a former primary',
-        ({ mode, member }, host: string = '<host>', port: number | string = '<port>') =>
-          mode !== 'observe'
-            ? ''
-            : hint`${step.repoint(member, host, port)}, then ${step.reloadServer(member)}. If the first prints COPY 0, as for a URI or hostaddr, edit the address in primary_conninfo instead`,
+        ({ mode, member }) => (mode === 'observe' ? step.repoint(member) : ''),
       ],
       removed: [
         'If its slot there is invalidated',

@@ -2,7 +2,7 @@ import { inProse } from '../../base/command.ts';
 import { foreignTimelineFix } from '../foreign-timeline.ts';
 import { hiddenServerFix } from '../hidden-server.ts';
 import { hint, type Advice } from '../hints/hint.ts';
-import { type Site, setParameter, rebuild } from '../hints/site.ts';
+import { type Site, setParameter, rebuild, rebuildUnidentified } from '../hints/site.ts';
 import { step, example } from '../hints/steps.ts';
 import type { Entry } from './entry.ts';
 
@@ -86,7 +86,7 @@ export const serverProblems = {
         (site) =>
           site.mode === 'manage'
             ? `${correctScope}, or move the data away, so that the agent copies the leader's`
-            : hint`${correctScope}, or ${rebuild(site)}`,
+            : hint`${correctScope}, or ${rebuildUnidentified(site)}`,
       ],
       successor: [
         'With `ha: observe`, if it has none',
@@ -217,6 +217,7 @@ export const serverProblems = {
         ({ member }) =>
           hint`PostgreSQL stops by itself within a minute; unless its manager starts it again, ${step.startStandby(member)}`,
       ],
+      control: ['`global/pg_control` is missing', (site) => rebuildUnidentified(site)],
       file: ['Another file is missing', (site) => rebuild(site)],
       catalogs: [
         'A database cannot be opened',

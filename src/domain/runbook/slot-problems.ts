@@ -379,7 +379,10 @@ export const slotProblems = {
   native_stuck: {
     means:
       'PostgreSQL synchronized this slot while the standby streamed from the primary. The standby now streams from another standby, so the slot can be neither advanced nor dropped.',
-    toDo: (site) => hint`make this standby stream from the primary, or ${rebuild(site)}`,
+    toDo: (site) =>
+      site.mode === 'observe'
+        ? hint`to make this standby stream from the primary, ${step.repoint(site.member)}; to keep the cascade, replace its data with a base backup of its upstream`
+        : hint`make this standby stream from the primary, or ${rebuild(site)}`,
     also: 'Otherwise its disk fills with WAL.',
   },
   gate_setting: {

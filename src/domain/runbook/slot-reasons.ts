@@ -46,7 +46,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     means: 'The primary has removed WAL that the standby using this physical slot still needs.',
     byItself:
       'The slot is replaced; for an absent member, when that member returns. A standby with a `restore_command` fetches the WAL from the archive.',
-    toDo: hint`Without an archive, rebuild the standby from a new base backup. With \`ha: manage\`, ${example.reinit()}. To prevent this in future, raise \`max_slot_wal_keep_size\`.`,
+    toDo: hint`Without an archive, rebuild the standby. With \`ha: observe\`, ${example.rebuildStandby()}. With \`ha: manage\`, ${example.reinit()}. To prevent this in future, raise \`max_slot_wal_keep_size\`.`,
   },
   wal_missing: {
     means:

@@ -39,12 +39,26 @@ export function rebuild(member: LeadMember, primary: LeadMember): void {
   member.host.start(false);
 }
 
-/** The manual's procedure: a rewind, which changes nothing unless the server has diverged, and a start as a standby. */
+/** A rewind, which changes nothing unless the server has diverged, and a start as a standby. */
 export function rejoin(member: LeadMember, primary: LeadMember): void {
   member.host.crash('stopped to rejoin');
   if (hasDiverged(member, primary)) member.host.copyOf(primary.host);
   follow(member, primary);
   member.host.start(false);
+}
+
+/** A fast shutdown. Once the successor has all WAL, the server starts only as a standby. */
+export function demote(world: LeadWorld, member: LeadMember, successor: LeadMember): void {
+  const { host } = member;
+  host.stopFast();
+  once(
+    world,
+    () => host.isDown,
+    () => {
+      if (!hasDiverged(member, successor)) host.isMarked = true;
+    },
+    50,
+  );
 }
 
 /** A promotion behind the write barrier, with the WAL skip that the member's agent, or else another, has computed. */

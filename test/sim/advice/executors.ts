@@ -3,6 +3,7 @@
 import { configIn } from '../../../src/cluster/config.ts';
 import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
 import { promotionCost } from '../../../src/cluster/promotion-cost.ts';
+import { objectionsTo } from '../../../src/commands/demote/successor.ts';
 import { rosterWithout } from '../../../src/commands/members/forget-member.ts';
 import { lossesUpTo } from '../../../src/commands/slots/acknowledge-loss.ts';
 import { recreationOf } from '../../../src/commands/slots/recreate-slot.ts';
@@ -16,7 +17,18 @@ import type { FailoverRequest } from '../../../src/domain/lead.ts';
 import type { LeadMember } from '../lead/lead-world.ts';
 import { failoverRequestOf } from '../lead/operator.ts';
 import { othersThan } from '../lead/scene-moves.ts';
-import { hasAgent, promote, rebuild, rejoin, runsAsPrimary, runsAsStandby, streamsFrom } from './by-hand.ts';
+import {
+  demote,
+  follow,
+  hasAgent,
+  hasDiverged,
+  promote,
+  rebuild,
+  rejoin,
+  runsAsPrimary,
+  runsAsStandby,
+  streamsFrom,
+} from './by-hand.ts';
 import { answerTo } from './sim-evidence.ts';
 import type { Stage } from './stage.ts';
 
@@ -78,12 +90,6 @@ export const executors: Readonly<Partial<Record<StepName, Executor>>> = {
   },
   resume,
   resumeUnguarded: resume,
-  // With the reload that every hint has after it.
-  repoint: (stage, step) => {
-    const { server } = answering(hostOf(stage, step)).host;
-    const upstream = memberNamed(stage, /host=([^ ']+) port=/.exec(step.command ?? '')?.[1]);
-    if (server.role === 'standby') server.upstream = upstream.host.server;
-  },
   reloadServer: (stage, step) => {
     answering(hostOf(stage, step)).host.reload();
   },
@@ -96,11 +102,13 @@ export const executors: Readonly<Partial<Record<StepName, Executor>>> = {
     const { server } = answering(primaryOf(stage)).host;
     server.end(server.begin(60n), 'commit', 40n);
   },
-  rejoin: (stage, step) => {
-    replaceData(stage, hostOf(stage, step), rejoin);
-  },
+  demote: demoteByCommand,
+  repoint: rejoinByCommand,
+  rejoin: rejoinByCommand,
   rebuildStandby: (stage, step) => {
-    replaceData(stage, hostOf(stage, step), rebuild);
+    const member = hostOf(stage, step);
+    refuseRejoin(stage, member);
+    replaceData(stage, member, rebuild);
   },
   patroniReinit: (stage, step) => {
     replaceData(stage, living(stage, memberNamed(stage, lastWordOf(step))), rebuild);
@@ -139,6 +147,41 @@ function startServer(stage: Stage, step: Step): void {
   if (member.host.faults.startFails) throw new Impossible('the server does not start');
   if (member.host.server.role === 'primary') stage.properties.chosen(member, 'agents');
   member.host.start(null);
+}
+
+/** `slotkeeper demote` with its own checks of the successor. */
+function demoteByCommand(stage: Stage, step: Step): void {
+  const { world } = stage;
+  const member = hostOf(stage, step);
+  const successor = memberNamed(stage, wordAfter('--candidate', step));
+  if (world.ha !== 'observe') throw new Refusal('it is not available in this mode');
+  if (!runsAsPrimary(answering(member))) throw new Refusal('it is a standby');
+  if (othersThan(world, member).some(runsAsPrimary)) throw new Refusal('another server is running as a primary');
+  const look = member.agent?.turn?.view.local.look;
+  if (look == null || !hasAgent(member)) throw new Refusal('its agent has not published the slots');
+  refuseIf(objectionsTo(successor.name, stage.keys(), member.name, look)[0] ?? null);
+  demote(world, member, successor);
+}
+
+/** `slotkeeper rejoin`, with a yes to its question. A running standby is only repointed, unless it has diverged. */
+function rejoinByCommand(stage: Stage, step: Step): void {
+  const member = hostOf(stage, step);
+  refuseRejoin(stage, member);
+  const primary = primaryOf(stage, member);
+  if (runsAsStandby(member) && !hasDiverged(member, primary)) follow(member, primary);
+  else replaceData(stage, member, rejoin);
+}
+
+function refuseRejoin(stage: Stage, member: LeadMember): void {
+  const { world } = stage;
+  if (world.ha !== 'observe') throw new Refusal('it is not available in this mode');
+  if (runsAsPrimary(member)) throw new Refusal('it is running as a primary');
+  if (othersThan(world, member).filter(runsAsPrimary).length > 1) throw new Refusal('there are several primaries');
+  const primary = answering(primaryOf(stage, member));
+  if (world.cluster.areApart(member.host.server, primary.host.server))
+    throw new Refusal(`could not connect to ${primary.name}`);
+  if (primary.host.server.branch.timeline < (stage.keys().status?.value?.extras?.timeline ?? 0))
+    throw new Refusal(`${primary.name} is a former primary`);
 }
 
 function recreateSlot(stage: Stage, step: Step): void {

@@ -53,19 +53,18 @@ export class Operator {
       stage.properties.fail('unknown step', `${step.name}: ${words}`);
       return 'tried';
     }
-    const said = step.name === 'repoint' ? `repoint ${step.member ?? ''}` : words;
     try {
       execute(stage, step);
-      stage.tell('operator', said);
+      stage.tell('operator', words);
       tally.count(`step ${step.name}`);
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       if (error instanceof Impossible) {
-        if (!this.#impossible.has(words)) stage.tell('operator', `cannot ${said}: ${error.message}`);
+        if (!this.#impossible.has(words)) stage.tell('operator', `cannot ${words}: ${error.message}`);
         this.#impossible.add(words);
         return 'impossible';
       }
-      stage.tell('operator', `tries to ${said}: ${error.message}`);
+      stage.tell('operator', `tries to ${words}: ${error.message}`);
     }
     this.#impossible.delete(words);
     this.#ranAtMs.set(words, time.nowMs());

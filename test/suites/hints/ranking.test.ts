@@ -72,8 +72,8 @@ describe('the advice of the ranking, with ha: observe', () => {
       (await follower.query<{ primary_conninfo: string }>('show primary_conninfo'))[0]!.primary_conninfo;
     const awkward = String.raw`${await conninfo()} fallback_application_name='it\'s \\ #1'`;
     await follower.alterSystem({ primary_conninfo: awkward });
-    await followHint(cluster(), { steps: ['repoint', 'reloadServer'], at: primary.name, subject: 'stream' });
-    expect(await conninfo()).toContain(`${awkward} host=`);
+    await followHint(cluster(), { steps: ['repoint'], at: primary.name, subject: 'stream' });
+    expect(await conninfo()).toContain(String.raw`fallback_application_name='it\'s \\ #1'`);
     await slotkeeper(primary, 'forget-member', 'alpha');
   });
 
@@ -84,12 +84,14 @@ describe('the advice of the ranking, with ha: observe', () => {
     await primary.server.query(`select pg_drop_replication_slot('orders')`);
     await untilLost(cluster(), 'orders');
     await followHint(cluster(), {
-      steps: ['stopPrimary', 'promote'],
+      steps: ['demote', 'promote'],
       at: standby.name,
       subject: 'lost slot',
       first: async () => expect(JSON.stringify(await findingsOn(standby))).not.toContain('dropOnStandby'),
     });
     await untilLeads(cluster(), standby.name);
     expect(unacknowledgedLosses(await cluster().read())).toEqual([]);
+    await followHint(cluster(), { steps: ['rejoin'], at: primary.name, subject: 'server', found: /^cannot query/ });
+    await primary.server.untilReplayed(standby.server);
   });
 });

@@ -1,4 +1,4 @@
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { outlookOf } from '../../../src/cluster/outlook.ts';
@@ -9,7 +9,7 @@ import { memberSlots, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { drill } from '../../support/drill/command.ts';
 import { damageSegment } from '../../support/drill/damaged-segment.ts';
 import { inShellOf, nodes } from '../../support/hand-made-cluster.ts';
-import { followHint } from '../../support/hints/follow.ts';
+import { followHint, takeStep } from '../../support/hints/follow.ts';
 import { untilProtected } from '../../support/hints/protected.ts';
 import { forgetUndelivered, markRow, orders } from '../../support/hints/rows.ts';
 import { typeOn } from '../../support/typed-fix.ts';
@@ -66,11 +66,8 @@ describe('hints that start, stop, promote or rebuild a server, with ha: observe'
     await untilLeads(cluster(), 'node2');
   });
 
-  test('the stopped former primary is rejoined by the command in the manual', async () => {
-    const rejoin = async (): Promise<void> => {
-      await slotkeeper(node1(), 'rejoin', '--force');
-    };
-    await followHint(cluster(), { steps: ['rejoin'], at: 'node1', ...stopped, take: { rejoin } });
+  test('the stopped former primary is rejoined', async () => {
+    await followHint(cluster(), { steps: ['rejoin'], at: 'node1', ...stopped });
     await untilProtected(cluster(), 'node2', 'node1');
   });
 
@@ -112,7 +109,24 @@ describe('hints that start, stop, promote or rebuild a server, with ha: observe'
     const found = new RegExp(`its system identifier is ${control?.id}`);
     await followHint(cluster(), { steps: ['forgetIdentity'], at: 'node1', subject: 'system_identifier', found });
     await untilLeads(cluster(), 'node1');
-    await followHint(cluster(), { steps: ['rebuildStandby'], at: 'node2', subject: 'system_identifier' });
+    await followHint(cluster(), {
+      steps: ['moveDataAway', 'rebuildStandby'],
+      at: 'node2',
+      subject: 'system_identifier',
+      take: {
+        moveDataAway: async () => {
+          await node2().server.stop();
+          await rename(node2().server.dataDir, `${node2().server.dataDir}.old`);
+        },
+        // No unit starts this server, and the record of its last start has gone with the data.
+        rebuildStandby: async (step) => {
+          await expect(takeStep(cluster(), node2(), step)).rejects.toThrow(
+            'start PostgreSQL as this host usually does',
+          );
+          await node2().server.start();
+        },
+      },
+    });
     // A dump has no slots.
     await typeOn(cluster().sandbox, node1(), 'slotkeeper recreate-slot orders');
     await followHint(cluster(), { steps: ['acknowledgeLoss'], at: 'node1', subject: 'loss' });

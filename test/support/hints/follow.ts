@@ -208,6 +208,5 @@ export async function takeStep(cluster: Cluster, reader: SandboxMember, step: St
   const { server } = host;
   if (name === 'stopPrimary' || name === 'restartServer') await server.stop();
   if (name === 'startStandby' || name === 'startPrimary' || name === 'restartServer') await server.start();
-  else if (name === 'rebuildStandby') await server.rejoin((await onlyPrimary(cluster)).server);
   else if (name !== 'stopPrimary') throw new Error(`${name} needs \`take\`: it has no command`);
 }

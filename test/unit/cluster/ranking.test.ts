@@ -252,7 +252,7 @@ describe('beside a leader', () => {
 
   test('a standby that still follows a lost host is repointed', () => {
     const keys = keysOf({ beta, gamma: standby({ slots: ready }, { upstream: null }) }, { leader });
-    expect(fixFor(keys, 'gamma')).toEqual(['repoint gamma', 'reloadServer gamma']);
+    expect(fixFor(keys, 'gamma')).toEqual(['repoint gamma']);
   });
 
   const stepsForLostSlot = (code: 'last_copy' | 'not_on_primary', timeline: number): readonly string[] => {
@@ -265,12 +265,12 @@ describe('beside a leader', () => {
   };
 
   test('a lost slot is recreated only if no standby has a usable copy', () => {
-    expect(stepsForLostSlot('last_copy', 2)).toEqual(['stopPrimary beta', 'promote gamma']);
+    expect(stepsForLostSlot('last_copy', 2)).toEqual(['demote beta', 'promote gamma']);
     expect(stepsForLostSlot('not_on_primary', 2)[0]).toBe('recreateSlot');
   });
 
   test('the primary is not stopped for a copy whose standby has not followed it', () => {
-    expect(stepsForLostSlot('last_copy', 1)).toEqual(['repoint gamma', 'reloadServer gamma']);
+    expect(stepsForLostSlot('last_copy', 1)).toEqual(['repoint gamma']);
   });
 });
 

@@ -232,7 +232,7 @@ describe('a standby without a stream, where others manage the server', () => {
   test("is reported with its mode's remedy, once its manager has had time to repoint it", () => {
     expect(fixOf(starved(24_000), 'no_stream')).toBeUndefined();
     expect(fixOf(starved(25_000), 'no_stream')).toMatch(
-      /removed the required WAL, rebuild beta from a new base backup/,
+      /removed the required WAL, run `slotkeeper rejoin --rebuild` on beta/,
     );
     expect(fixOf(beside(starved(25_000)), 'no_stream')).toMatch(
       /required WAL, run `patronictl reinit demo beta`\. Risk: [^`]+$/,
@@ -267,7 +267,7 @@ describe('a standby without a stream, where others manage the server', () => {
       const history = aKey([{ timeline: aStandbyLook().timeline, lsn, reason: '', timestamp: null, newLeader: null }]);
       return fixOf({ ...view, consul: { ...view.consul, keys: { ...view.consul.keys!, history } } }, 'diverged');
     };
-    expect(fixAt(0x900n)).toMatch(/^rejoin beta as a standby, .*, or rebuild/);
+    expect(fixAt(0x900n)).toMatch(/^run `slotkeeper rejoin` on beta .*, or run `slotkeeper rejoin --rebuild` on beta/);
     expect(fixAt(0x900n, { settings: { ...aStandbyLook().settings, restoresFromArchive: true } })).toBeDefined();
     expect(fixAt(0x1000n)).toBeUndefined();
   });

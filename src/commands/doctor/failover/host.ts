@@ -13,7 +13,7 @@ export async function hostFindings(config: AgentConfig): Promise<readonly Findin
   const { name } = config;
   const { binDir } = config.postgresql;
   const path = (process.env['PATH'] ?? '').split(delimiter);
-  const tools = ['psql', 'pg_rewind', 'pg_basebackup'].filter(
+  const tools = ['pg_rewind', 'pg_basebackup'].filter(
     (tool) => !isInstalled(tool, binDir === null ? path : [binDir, ...path]),
   );
   const findings: Finding[] = [];

@@ -40,7 +40,7 @@ export function warning(member: string | null, found: string, fix: Advice | null
   return { member, subject: 'manual failover', state: 'warning', found, fix };
 }
 
-/** Only the manual's steps for a former primary need this. Slots are protected without it, so it is no warning. */
+/** Only `slotkeeper rejoin` needs this. Slots are protected without it, so it is no warning. */
 export function forRejoin(finding: Finding): Finding {
   return { ...finding, needed_for: 'rejoin', state: 'ok' };
 }

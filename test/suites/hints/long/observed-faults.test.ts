@@ -2,7 +2,14 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../../../sandbox/run.ts';
-import { timeoutMs, untilLeads, untilNoProblem, untilProblem, untilSlots } from '../../../support/cluster-state.ts';
+import {
+  timeoutMs,
+  untilLeads,
+  untilNoProblem,
+  untilProblem,
+  untilReady,
+  untilSlots,
+} from '../../../support/cluster-state.ts';
 import { oneStandby, slotkeeper, twoStandbys, useCluster } from '../../../support/cluster.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { removeWal, suspendPostmaster, whileStreaming } from '../../../support/hints/faults.ts';
@@ -131,7 +138,6 @@ describe('hints for a faulty server, with ha: observe', { timeout: 5 * timeoutMs
           at: 'alpha',
           subject: 'server',
           found: /^cannot query/,
-          take: { rejoin: () => alpha().server.rejoin(beta().server) },
         });
       },
     });
@@ -166,19 +172,13 @@ describe('hints after a change of roles, with ha: observe', { timeout: 5 * timeo
     await untilCopied(cluster(), 'cdc');
   }, 3 * timeoutMs);
 
-  test('native_stuck: a standby that has become a cascading one is rebuilt', async () => {
+  test('native_stuck: a standby that has become a cascading one is repointed', async () => {
     await configureWith(cluster(), { cdc: orders, synced: { ...orders, failover: true } });
     await untilRow(gamma().server, 'select from pg_replication_slots where synced and not temporary');
     await gamma().server.follow(beta().server);
-    await followHint(cluster(), {
-      steps: ['rebuildStandby'],
-      at: 'gamma',
-      subject: 'native_stuck',
-      // As a standby of the primary, it would not need the rebuild.
-      take: { rebuildStandby: () => gamma().server.rejoin(beta().server) },
-    });
+    await followHint(cluster(), { steps: ['repoint'], at: 'gamma', subject: 'native_stuck' });
     await untilProtected(cluster(), 'alpha', 'gamma');
-    expect(await gamma().server.query('select slot_name from pg_replication_slots where synced')).toEqual([]);
+    await untilReady(cluster(), ['synced'], ['gamma'], 'alpha');
   });
 
   test("consumers_ahead: the agent's role is allowed to switch WAL files", async () => {

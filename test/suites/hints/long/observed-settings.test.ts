@@ -50,7 +50,7 @@ describe('hints after a failover of three members, with ha: observe', () => {
     await untilLeads(cluster(), 'beta');
     expect((await untilFinding(beta!, 'server')).advice).toMatch(/do not start it/);
     await followHint(cluster(), {
-      steps: ['repoint', 'reloadServer'],
+      steps: ['repoint'],
       at: 'beta',
       subject: 'stream',
       found: /former primary alpha/,
