@@ -2,6 +2,7 @@
 
 import { type SandboxCluster, type SandboxMember, startCluster } from '../sandbox/cluster.ts';
 import { findPostgres } from '../sandbox/locate.ts';
+import type { Setting } from '../sandbox/postgres-options.ts';
 import { type PostgresServer, startPrimary } from '../sandbox/postgres-server.ts';
 import type { Sandbox } from '../sandbox/processes.ts';
 import { eventually } from '../support/eventually.ts';
@@ -20,6 +21,10 @@ export interface PairOptions {
   readonly major: number;
   readonly keeper: Keeper;
   readonly maxReplicationSlots: number;
+  /** By default the sandbox's, or the manager's. */
+  readonly maxWalSenders?: number;
+  /** Further settings of both servers. */
+  readonly settings?: Readonly<Record<string, Setting>>;
   readonly synchronous: boolean;
   /** Further top-level settings of the cluster's configuration. */
   readonly dcs: Readonly<Record<string, unknown>>;
@@ -53,12 +58,21 @@ export function startPair(sandbox: Sandbox, options: PairOptions): Promise<Pair>
     : startManaged(sandbox, options);
 }
 
+function limitsOf({ maxReplicationSlots, maxWalSenders }: PairOptions): Readonly<Record<string, Setting>> {
+  return {
+    max_replication_slots: maxReplicationSlots,
+    ...(maxWalSenders === undefined ? {} : { max_wal_senders: maxWalSenders }),
+  };
+}
+
 /** Until the first declaration, Patroni would drop the slots and slotkeeper would copy them. */
 const beforeDeclarations = { ignore_slots: [{ plugin: 'pgoutput' }] };
 
 async function startObserved(sandbox: Sandbox, options: PairOptions, program: string): Promise<Pair> {
   const cluster = await startCluster(sandbox, {
-    ...{ scope: 'scale', major: options.major, settings: { max_replication_slots: options.maxReplicationSlots } },
+    scope: 'scale',
+    major: options.major,
+    settings: { ...limitsOf(options), ...options.settings },
     members: [
       { name: 'node1', upstream: null },
       { name: 'node2', upstream: 'node1' },
@@ -103,10 +117,11 @@ async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pai
   const config = {
     ...options.dcs,
     synchronous_mode: options.synchronous,
-    postgresql: { parameters: { max_replication_slots: options.maxReplicationSlots, wal_level: 'logical' } },
+    postgresql: { parameters: { ...limitsOf(options), wal_level: 'logical' } },
   };
   const cluster = await startCluster(sandbox, {
     ...{ scope: 'scale', ha: 'manage', major },
+    settings: options.settings ?? {},
     dynamicConfig: { ...config, ...beforeDeclarations },
     agentUser: keeper.kind === 'patroni' ? 'server' : 'self',
     members: ['node1', 'node2'].map((name) => ({ name, upstream: null })),
@@ -127,7 +142,7 @@ async function startManaged(sandbox: Sandbox, options: PairOptions): Promise<Pai
 
 async function startNative(sandbox: Sandbox, options: PairOptions): Promise<Pair> {
   const postgres = await findPostgres(options.major, sandbox.progress);
-  const common = { postgres, settings: { max_replication_slots: options.maxReplicationSlots } };
+  const common = { postgres, settings: { ...limitsOf(options), ...options.settings } };
   const primary = await startPrimary(sandbox, { name: 'node1', ...common });
   await options.prepare(primary);
   const standby = await startSyncingStandby(sandbox, { name: 'node2', upstream: primary, ...common });

@@ -7,7 +7,7 @@ import type { Pair } from './scale-pair.ts';
 
 const sampleEveryMs = 20;
 
-async function positionsOf(client: pg.Client, names: readonly string[]): Promise<ReadonlyMap<string, bigint>> {
+export async function positionsOf(client: pg.Client, names: readonly string[]): Promise<ReadonlyMap<string, bigint>> {
   const { rows } = await client.query<{ name: string; position: string }>(
     `SELECT slot_name AS name, confirmed_flush_lsn - '0/0' AS position FROM pg_replication_slots
      WHERE slot_name = ANY ($1) AND NOT temporary AND wal_status <> 'lost' AND confirmed_flush_lsn IS NOT NULL`,

@@ -32,3 +32,15 @@ test('the comparison counts rows through real crashes, and does not measure them
   expect(await run()).toBe(0);
   expect(await read('results.jsonl')).toBe(results);
 }, 360_000);
+
+test('the busy rows write WAL at their rate, and follow the consumers through a switchover', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const selection = '--contenders observe --rows busy busy-switchover --runs 1 --busy-slots 2 --busy-seconds 2';
+  const status = await runSelection(selectionOf(comparisonOf([folder, ...selection.split(' ')], () => undefined)));
+  const table = (await readFile(join(folder, 'table.md'), 'utf8')).replaceAll(/ +/g, ' ');
+  expect(status, table).toBe(0);
+  expect(table).not.toContain('not run');
+  expect(table).toMatch(/^\| WAL written, MB per second \| [2-7]\.\d \|$/m);
+  expect(table).toContain('| rows missing at the worst consumer | 0 in 1 run |');
+}, 180_000);

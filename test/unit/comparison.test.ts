@@ -250,3 +250,38 @@ test('--write-docs replaces only the marked region, and refuses a page without i
   await writeFile(page, '# Benchmarks\n');
   await expect(writeDocs(folder, results)).rejects.toThrow('must contain <!-- comparison:start -->');
 });
+
+describe('the busy rows', () => {
+  const jobsOf = (line: string): string[] =>
+    selectionOf(parse('folder', ...line.split(' '))).turns.flatMap(({ jobs }) => jobs.map(({ name }) => name));
+
+  test('run for each number of slots and each rate, and the steady phase only once', () => {
+    expect(jobsOf('--contenders native --rows busy busy-steady --busy-slots 10 100 --wal-rates 5 0')).toEqual([
+      'native busy:10:5',
+      'native busy:100:5',
+      'native busy:10:0',
+      'native busy:100:0',
+    ]);
+  });
+
+  test('include the earlier build only if it is named', () => {
+    expect(jobsOf('--rows busy-steady').join()).not.toContain('earlier');
+    expect(jobsOf('--rows busy-steady --earlier 459f414f')).toContain('earlier-observe busy-steady:10:5');
+    expect(() => jobsOf('--contenders earlier-manage')).toThrow('need --earlier');
+    expect(() => jobsOf('--wal-rates 0.5')).toThrow('--wal-rates must list integers');
+  });
+
+  test('have a table of their own, with the contenders that ran', () => {
+    const table = comparisonTable([
+      ran('observe', 'busy:10:0', { steadyCpu: [2], openCpu: [4] }),
+      ran('patroni', 'busy-steady:10:0', { steadyCpu: [3] }),
+    ]);
+    const lines = table.replaceAll(/ +/g, ' ').split('\n');
+    expect(lines[0]).toBe('| busy primary | observe | Patroni |');
+    expect(lines[2]).toContain('10 slots, unthrottled: steady');
+    expect(lines.filter((line) => line.includes('CPU without replay')).slice(0, 2)).toEqual([
+      "| standby's CPU without replay, s per minute | 2.0 | 3.0 |",
+      "| standby's CPU without replay, s per minute | 4.0 | not run |",
+    ]);
+  });
+});

@@ -1,4 +1,5 @@
 import { fastestSettings } from '../../support/network/table-rows.ts';
+import { busyContenderNames } from './busy/contenders.ts';
 import { situationContenderNames } from './situations/contenders.ts';
 
 export const contenderNames = [
@@ -11,8 +12,10 @@ export const contenderNames = [
 ] as const;
 export type ContenderName = (typeof contenderNames)[number];
 
-/** The choices of `--contenders`. The situations have their own, of which three have the same name and settings. */
-export const allContenderNames = [...new Set([...contenderNames, ...situationContenderNames])] as const;
+/** The choices of `--contenders`. The situations and the busy rows have their own, of which some have the same name and settings. */
+export const allContenderNames = [
+  ...new Set([...contenderNames, ...situationContenderNames, ...busyContenderNames]),
+] as const;
 export type AnyContenderName = (typeof allContenderNames)[number];
 
 export interface Contender {

@@ -18,8 +18,9 @@ export async function writeDocs(docsFolder: string, results: readonly Result[]):
     if (from < 0 || to < from) throw new Error(`${filepath} must contain ${start} and then ${end}`);
     page = [page.slice(0, from + start.length), ...parts, page.slice(to)].join('\n\n');
   };
-  const { comparison, situations } = tablesOf(results);
+  const { comparison, situations, busy } = tablesOf(results);
   if (situations !== null) replace('situations', situations);
+  if (busy !== null) replace('busy', busy);
   if (comparison !== null) {
     replace('comparison', `![Chart of the times and costs in the table below](${chartName})`, comparison);
     await writeFile(join(docsFolder, chartName), comparisonChart(results));

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { valueOf, type Sample } from '../../support/figures/statistics.ts';
+import { phaseFigures } from './busy/rows.ts';
 import { allContenderNames } from './contenders.ts';
 
 const sample = z.union([z.number(), z.object({ over: z.number() })]);
@@ -11,6 +12,8 @@ const figures = [
   ...['withoutWrites', 'election', 'rejoin', 'failovers', 'twoPrimaries', 'repeated', 'missing', 'lost'],
   ...['lag', 'newSlot', 'setup', 'primaryCpu', 'standbyCpu'],
   ...['phantom', 'survived', 'reported', 'stall', 'resumed', 'copy', 'inCatalog', 'alerted', 'alert'],
+  'slotWait',
+  ...phaseFigures,
   ...agentFigures,
   ...agentFigures.map((name) => `${name}Late` as const),
 ] as const;

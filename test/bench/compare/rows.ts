@@ -1,6 +1,7 @@
 // What is run, and for whom.
 
 import type { LabOptions } from '../../support/network/options.ts';
+import { busyKinds } from './busy/rows.ts';
 import type { ContenderName } from './contenders.ts';
 import { situations } from './situations/situations.ts';
 
@@ -73,6 +74,7 @@ export const rowNames: readonly string[] = [
   'slots',
   idleRow,
   ...Object.keys(situations),
+  ...busyKinds,
 ];
 
 export function slotRow(slots: number): string {

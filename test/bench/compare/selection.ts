@@ -10,6 +10,9 @@ import { round } from '../../support/figures/statistics.ts';
 import type { Lab } from '../../support/network/lab.ts';
 import { requireNamespaces } from '../../support/network/machine.ts';
 import type { LabOptions } from '../../support/network/options.ts';
+import { busyContenderNames } from './busy/contenders.ts';
+import { measureBusy } from './busy/measure.ts';
+import { type BusyKind, busyRow } from './busy/rows.ts';
 import { comparisonChart } from './chart.ts';
 import { contenders } from './contenders.ts';
 import { chartName, writeDocs } from './docs.ts';
@@ -117,11 +120,26 @@ function turnsOf(comparison: Comparison, environment: () => Environment): Turn<R
           atOnce: 1,
         })),
       );
+  const loads = comparison.walRates.flatMap((walRate) => comparison.busySlots.map((slots) => ({ slots, walRate })));
+  const busy = (kinds: readonly BusyKind[], round: number): Turn<Result>[] =>
+    kinds
+      .filter((kind) => rows.includes(kind))
+      .flatMap((kind) => loads.map((load) => ({ kind, load })))
+      .flatMap(({ kind, load }) =>
+        rotated(busyContenderNames, round).map((contender) => {
+          const cell = { row: busyRow(kind, load), contender };
+          return { jobs: [jobOf(cell, (box) => measureBusy(box, contender, kind, load, comparison))], atOnce: 1 };
+        }),
+      );
+  // The row `busy` begins with the steady phase.
+  const phases: BusyKind = rows.includes('busy') ? 'busy' : 'busy-steady';
   const rounds = (length: number, of: typeof events): Turn<Result>[] =>
     Array.from({ length }, (_, at) => of(at)).flat();
   return [
     ...rounds(comparison.runs, events),
     ...rounds(comparison.slotRuns, costs),
     ...rounds(comparison.runs, played),
+    ...rounds(comparison.slotRuns, (round) => busy([phases], round)),
+    ...rounds(comparison.runs, (round) => busy(['busy-failover', 'busy-switchover'], round)),
   ];
 }

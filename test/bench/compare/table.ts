@@ -1,5 +1,8 @@
 import { seriesOf, valueOf } from '../../support/figures/statistics.ts';
 import { formatSample, formatSeries, markdown, seriesLegend } from '../../support/figures/table.ts';
+import { busyContenders } from './busy/contenders.ts';
+import { loadOf } from './busy/rows.ts';
+import { busySections } from './busy/sections.ts';
 import { contenders, type AnyContenderName } from './contenders.ts';
 import { samplesOf, type Result } from './results.ts';
 import { resultsOf, sectionsOf, withResults, type Line, type Section } from './sections.ts';
@@ -60,16 +63,23 @@ function tableOf(results: readonly Result[], sections: readonly Section[], corne
   return `${markdown([corner, ...names.map((name) => columns[name]!.title)], rows)}\n\n${notes.join('\n')}\n`;
 }
 
-/** Each is null without results. The situations have other contenders, and so a table of their own. */
-export function tablesOf(results: readonly Result[]): Readonly<Record<'comparison' | 'situations', string | null>> {
+/** Each is null without results. The situations and the busy rows have other contenders, and so tables of their own. */
+export function tablesOf(
+  results: readonly Result[],
+): Readonly<Record<'comparison' | 'situations' | 'busy', string | null>> {
   const played = results.filter(({ row }) => row in situations);
-  const others = results.filter(({ row }) => !(row in situations));
+  const busy = results.filter(({ row }) => loadOf(row) !== null);
+  const others = results.filter((one) => !played.includes(one) && !busy.includes(one));
+  const busyColumns = Object.entries(busyContenders).filter(([name]) =>
+    busy.some(({ contender }) => contender === name),
+  );
   return {
     comparison: others.length === 0 ? null : tableOf(others, sectionsOf(others), 'lower is better', contenders),
     situations:
       played.length === 0
         ? null
         : tableOf(played, withResults(situationSections, played), 'situation', situationContenders),
+    busy: busy.length === 0 ? null : tableOf(busy, busySections(busy), 'busy primary', Object.fromEntries(busyColumns)),
   };
 }
 
