@@ -1,13 +1,15 @@
-import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
+import { advanceBytes, withinCatchUp } from '../domain/advance-cost.ts';
+import { type ClusterKeys, leaderName, type Member, type Status } from '../domain/cluster.ts';
 import type { Advice } from '../domain/hints/hint.ts';
-import { type Lsn, minLsn } from '../domain/lsn.ts';
+import { minLsn } from '../domain/lsn.ts';
 import { codeOf, type Reason } from '../domain/reason.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import type { TableSync } from '../domain/table-sync.ts';
+import { furthestInKey } from './member-position.ts';
 import { currentStatus } from './members.ts';
 import { slotFix } from './outlook-fixes.ts';
 import { columnOf, lastSlotsOf } from './slot-table.ts';
-import { muchBytes, receivedBy } from './standby-position.ts';
+import { muchBytes } from './standby-position.ts';
 import { hasTableSync, runningTableSyncs } from './table-syncs.ts';
 
 /**
@@ -63,14 +65,11 @@ export function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[]
   const unprotected = [...(status?.extras?.unprotected.keys() ?? [])].map((slot) =>
     outlookFor(slot, name, primary?.slots.get(slot) ?? null, null),
   );
-  // A standby cannot resend WAL that it lacks.
-  const received = receivedBy(keys, name, member);
+  const repeats = repeatsOn(status, member, (slot) => verdictOn(slot, 'logical'));
   // A slot that PostgreSQL has invalidated is already lost.
   const followed = [...(status?.extras?.logical ?? [])]
     .filter(([, { invalidation }]) => invalidation === null)
-    .map(([slot]) =>
-      outlookFor(slot, name, verdictOn(slot, 'logical'), minLsn(status?.slots.get(slot) ?? 0n, received)),
-    );
+    .map(([slot]) => outlookFor(slot, name, verdictOn(slot, 'logical'), repeats.get(slot) ?? null));
   const tableSyncs = runningTableSyncs(status).map(([slot, sync]) => tableSyncOutlook(slot, name, sync, member));
   const problems = member.extras?.problems ?? [];
   return [...unprotected, ...followed, ...tableSyncs]
@@ -86,16 +85,37 @@ function tableSyncOutlook(slot: string, on: string, { stage }: TableSync, member
   return { ...known, outcome: 'lost', reason, ...(stage === 'overdue' ? {} : { isBrief: true }) };
 }
 
-/** `confirmed`: the consumer's position on the primary, as far as the standby has that WAL. */
-function outlookFor(slot: string, on: string, found: SlotVerdict | null, confirmed: Lsn | null): SlotOutlook {
+/** For each slot whose consumer would get many changes again after the catch-up: how much WAL those span. */
+function repeatsOn(
+  status: Status | null,
+  member: Member,
+  verdictOn: (slot: string) => SlotVerdict | null,
+): ReadonlyMap<string, bigint> {
+  const repeats = new Map<string, bigint>();
+  const advances: { readonly slot: string; readonly bytes: bigint }[] = [];
+  for (const [slot, report] of status?.extras?.logical ?? []) {
+    const found = verdictOn(slot);
+    const confirmed = status?.slots.get(slot);
+    if (found?.position == null || confirmed === undefined) continue;
+    // The member's key is older than `status`, so the copy is compared only with WAL that the standby had at that time.
+    const behind = minLsn(confirmed, furthestInKey(member)) - found.position;
+    if (behind > muchBytes) repeats.set(slot, behind);
+    if (found.method === 'native' || confirmed <= found.position) continue;
+    const restartLsn = minLsn(found.position, report.restartLsn ?? found.position);
+    advances.push({ slot, bytes: advanceBytes(restartLsn, confirmed) });
+  }
+  for (const { slot } of withinCatchUp(advances)) repeats.delete(slot);
+  return repeats;
+}
+
+/** `repeated`: the WAL whose changes the consumer would get again; null = little or none. */
+function outlookFor(slot: string, on: string, found: SlotVerdict | null, repeated: bigint | null): SlotOutlook {
   const as = (outcome: SlotOutcome, reason: Reason | null): SlotOutlook => ({ slot, outcome, on, reason, fix: null });
   if (found === null) return as('lost', { code: 'not_here', cause: null });
   const { verdict, position } = found;
   switch (verdict.kind) {
-    case 'ready': {
-      const behind = (confirmed ?? 0n) - (position ?? 0n);
-      return behind > muchBytes ? as('repeats', { code: 'far_behind', bytes: behind }) : as('goes_on', null);
-    }
+    case 'ready':
+      return repeated === null ? as('goes_on', null) : as('repeats', { code: 'far_behind', bytes: repeated });
     case 'ahead':
       return as('gap', verdict.reason);
     case 'not_ready':

@@ -11,7 +11,7 @@ import type { Links, RemoteQuestion, RemoteSlots, RemoteStandbyEnd } from './rem
 import type { FeedbackMode, Role, ServerTrouble, SettingChange } from './server.ts';
 import type { CheckState, ServiceState } from './service.ts';
 import type { SkipTarget } from './skip-target.ts';
-import type { LastAdvance, SlotPosition } from './slot.ts';
+import type { CatchUp, LastAdvance, SlotPosition } from './slot.ts';
 import type { DataSource } from './source.ts';
 import type { SkipWindow, TimelineRange, WalReserve } from './wal-skip.ts';
 
@@ -131,7 +131,10 @@ export interface ActionKinds {
     result: Lsn | null;
   };
   create_physical_slot: { fields: { slot: string }; result: null };
-  advance_logical_slot: { fields: { slot: string; database: string; target: Lsn }; result: SlotPosition };
+  advance_logical_slot: {
+    fields: { slot: string; database: string; target: Lsn; catchUp?: CatchUp };
+    result: SlotPosition;
+  };
   advance_physical_slot: { fields: { slot: string; target: Lsn }; result: SlotPosition };
   /**
    * Runs only while the server still has the `role` that the plan saw. A leftover on a standby becomes the consumer's own slot

@@ -12,6 +12,8 @@ export interface Arrival {
 /** What a primary remembers about the consumers that connect on its timeline. */
 export interface Arrivals {
   readonly timeline: number;
+  /** When the agent began to watch this timeline. */
+  readonly sinceMs: number;
   /** The last `status` of the server that this one replaced; null = none, or this run of the agent has not seen it. */
   readonly formerStatus: Status | null;
   /** Each slot's position when the agent began to watch this timeline. */

@@ -195,9 +195,17 @@ export function isOnLastCopy({ verdict }: SlotVerdict): boolean {
   return verdict.kind === 'orphan' && codeOf(verdict.reason) === 'last_copy';
 }
 
-/** An advance of a copy just before its server is promoted. */
+/** An advance of a copy to its consumer's last published position, around the promotion of its server. */
 export interface LastAdvance {
   readonly name: string;
   readonly database: string;
   readonly target: Lsn;
+  /** The WAL that it reads. */
+  readonly bytes: bigint;
 }
+
+/**
+ * Marks an advance as part of the catch-up, which leaves out a slot that has reached the target. `promoted`: the target
+ * lies before the present timeline, so the slot may be moved although the server has just become a primary.
+ */
+export type CatchUp = 'standby' | 'promoted';

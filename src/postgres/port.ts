@@ -2,7 +2,7 @@ import type { LoginsToCheck } from '../domain/consumer-login.ts';
 import type { CopyRequest, CopyResult, Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
-import type { DeclaredSlot, SlotPosition } from '../domain/slot.ts';
+import type { CatchUp, DeclaredSlot, SlotPosition } from '../domain/slot.ts';
 import type { NewerFormat } from '../domain/stored-format.ts';
 import type { SkipWarning, SkipWindow, TimelineRange, WalReserve } from '../domain/wal-skip.ts';
 import type { ServerMonitor } from './monitor-port.ts';
@@ -96,7 +96,10 @@ export interface LocalServer {
    * Moves a slot forward to at most `target`, never past what this standby has replayed and never backward; resolves
    * to where the slot is now. On a connection of its own: an advance can hang (FACTS 2).
    */
-  advanceLogicalSlot(slot: { name: string; database: string; target: Lsn }, signal: AbortSignal): Promise<SlotPosition>;
+  advanceLogicalSlot(
+    slot: { name: string; database: string; target: Lsn; catchUp?: CatchUp | undefined },
+    signal: AbortSignal,
+  ): Promise<SlotPosition>;
   advancePhysicalSlot(slot: { name: string; target: Lsn }, signal: AbortSignal): Promise<SlotPosition>;
   /**
    * Drops the slot unless it is active or temporary, or the server does not have that `role`; resolves to whether the slot is gone.

@@ -150,6 +150,10 @@ export interface SlotMemory {
     readonly reached: Lsn;
     /** The advance before it ended at the same position. */
     readonly isRepeated?: boolean;
+    /** The WAL that it read. */
+    readonly readBytes?: bigint;
+    /** Present if it left `restart_lsn` where it was: how far the primary's slots then showed that this could move. */
+    readonly unmovedDespite?: Lsn | null;
   } | null;
 }
 
@@ -240,6 +244,8 @@ export interface Memory {
   /** The WAL that this agent has skipped, or is skipping, in that run of the server; null = none, or the skip failed. */
   readonly lastSkip: (SkippedWal & { readonly startedAtWallMs: number }) | null;
   readonly slots: ReadonlyMap<string, SlotMemory>;
+  /** Standby: until when its allowance is spent on the advances and probes that have begun (`allowance.ts`). */
+  readonly readsPaidUntilMs: number;
   /** The primary's timeline when the marks `protectedFrom` were taken: another primary protected other rows. */
   readonly marksTimeline: number | null;
   /** When a followed slot was last seen to move. The agent looks more often while slots move. */

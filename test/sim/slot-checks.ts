@@ -68,12 +68,12 @@ export class SlotChecks implements ServerChanges {
       server,
       to < from && `slot ${name} went back from ${formatLsn(from)} to ${formatLsn(to)}`,
     );
-    // A promotion may fall into an advance that was begun on a standby: then the old bounds hold.
+    // The catch-up continues after a promotion, within the WAL of the old timeline.
     const isOnPrimary = server.role === 'primary' && server.branch.forkLsn < to;
     this.#check('noAdvanceOnPrimary', server, isOnPrimary && `the consumer's slot ${name} was advanced on a primary`);
+    if (!isTemplateName(name)) this.#checkPosition(server, name, to);
     if (server.role === 'primary') return;
     if (isTemplateName(name)) this.#checkTemplate(server, name, to);
-    else this.#checkPosition(server, name, to);
     this.#check(
       'withinReplayed',
       server,

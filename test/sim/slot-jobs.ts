@@ -1,5 +1,6 @@
 import { formatLsn, type Lsn, minLsn } from '../../src/domain/lsn.ts';
 import { majorOf } from '../../src/domain/version.ts';
+import type { CatchUp } from '../../src/domain/slot.ts';
 import { advanceCanBeStopped } from '../support/advance-timeout.ts';
 import { ServerError } from '../../src/postgres/port.ts';
 import { sqlstate } from '../../src/postgres/connection/sqlstate.ts';
@@ -107,10 +108,15 @@ export function templateCopyJob(
 /** `pg_replication_slot_advance` of a logical slot: on a standby only, to what is replayed at most, never back. */
 export function advanceJob(
   server: PgServer,
-  wish: { readonly name: string; readonly database: string; readonly target: Lsn },
+  wish: {
+    readonly name: string;
+    readonly database: string;
+    readonly target: Lsn;
+    readonly catchUp?: CatchUp | undefined;
+  },
   changes: ServerChanges,
 ): SlotJob<Lsn> {
-  const { name, target } = wish;
+  const { name, target, catchUp } = wish;
   let slot: LogicalPgSlot | null = null;
   return {
     // The whole WAL from the restart position is read on each call (FACTS 2).
@@ -122,8 +128,8 @@ export function advanceJob(
     },
     step: () => {
       if (slot === null) throw refused(sqlstate.undefinedObject, `replication slot "${name}" does not exist`);
-      if (server.role === 'primary') return { value: slot.confirmed };
-      const reach = minLsn(target, server.replayed);
+      if (server.role === 'primary' && catchUp !== 'promoted') return { value: slot.confirmed };
+      const reach = server.role === 'primary' ? target : minLsn(target, server.replayed);
       if (reach < slot.confirmed) return { value: slot.confirmed };
       if (slot.invalidation !== null) throw refused('40001', 'canceling statement due to conflict with recovery');
       const run = decode({ ...server.decodingStart(slot), advanced: slot }, reach, (xid) => server.running.has(xid));

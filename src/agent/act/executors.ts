@@ -220,8 +220,8 @@ export function createExecutors({
       await server.createPhysicalSlot({ name: slot }, signal);
       return null;
     },
-    advance_logical_slot: ({ slot, database, target }, signal) =>
-      server.advanceLogicalSlot({ name: slot, database, target }, signal),
+    advance_logical_slot: ({ slot, database, target, catchUp }, signal) =>
+      server.advanceLogicalSlot({ name: slot, database, target, catchUp }, signal),
     advance_physical_slot: ({ slot, target }, signal) => server.advancePhysicalSlot({ name: slot, target }, signal),
     probe_slot: ({ slot, database, target }, signal) => server.probeSlot({ name: slot, database, target }, signal),
     check_drained: ({ slot, database }, signal) => server.isDrained({ name: slot, database }, signal),

@@ -11,6 +11,7 @@ import { planLead } from '../../manage/plan/lead.ts';
 import { planSavedConfig, planScopeRecord } from '../../manage/plan/saved-config.ts';
 import { planServer } from '../../manage/plan/server.ts';
 import { isHandingOver } from '../../manage/plan/switchover.ts';
+import { planCatchUp } from '../../slots/plan/catch-up.ts';
 import { giveTurn, isDownForCopy, isStartedByCopy, keepTurn } from '../../slots/plan/copy.ts';
 import { planFeedback } from '../../slots/plan/feedback.ts';
 import { planIdleSlots } from '../../slots/plan/idle-slots.ts';
@@ -121,6 +122,8 @@ function planLocal(view: View): readonly Intent[] {
     ...planNativePrimary(view),
     ...planIdleSlots(view),
     ...planSnapshots(view),
+    // This comes before the ordinary advances, which use the same lanes.
+    ...planCatchUp(view),
     ...planStandbySlots(view),
     ...planTableSyncs(view),
     ...planPhysical(view),
@@ -184,7 +187,7 @@ function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 
     room.set(kind, length > nextWaveAt ? 0 : mostOfOneKind(kind) - length);
   const mayAdvance = !isInRound(view);
   const admit = (action: Action): boolean => {
-    if (action.kind === 'advance_logical_slot') return mayAdvance;
+    if (action.kind === 'advance_logical_slot') return mayAdvance || action.catchUp !== undefined;
     const left = room.get(action.kind) ?? mostOfOneKind(action.kind);
     room.set(action.kind, left - 1);
     return left > 0 || isSlotMove(action);

@@ -7,6 +7,7 @@ import type { Lsn } from '../../domain/lsn.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { noLeadMemory } from '../../manage/view/lead-memory.ts';
 import { noRequests } from '../../manage/view/requests.ts';
+import { bytesReadBy, paidUntilAfter } from '../../slots/view/allowance.ts';
 import { arrivalsAfterLook } from '../../slots/view/arrivals.ts';
 import { asPrimaryAfterLook } from '../../slots/view/as-primary.ts';
 import { ledgerWithConsumed } from '../../slots/view/consumed.ts';
@@ -93,6 +94,7 @@ export function noMemory(nowMs: number): Memory {
     feedbackHurriedAtMs: null,
     feedbackRenewedAtMs: null,
     olderCopy: null,
+    readsPaidUntilMs: -Infinity,
     gate: { slots: null, blockedSinceMs: null, lastChange: null },
     positions: noPositions,
     arrivals: null,
@@ -209,6 +211,8 @@ export function memoryAfterStart(view: View, action: Action): Memory {
     };
   }
   if (action.kind === 'publish_member') return { ...memory, memberWrittenAtMs: view.nowMs };
+  if (action.kind === 'advance_logical_slot' || action.kind === 'probe_slot')
+    return { ...memory, readsPaidUntilMs: paidUntilAfter(view, [action]) };
   const lastSkip = skipAfterStart(view, action);
   return lastSkip === memory.lastSkip ? memory : { ...memory, lastSkip };
 }
@@ -252,7 +256,9 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
     }
     case 'probe_slot': {
       const tookMs = isDone('probe_slot', outcome.done) ? outcome.done.result.readMs : 0;
-      const lastAdvance = { endedAtMs: outcome.endedAtMs, tookMs, target: action.target, reached: action.target };
+      const { target } = action;
+      const readBytes = bytesReadBy(view, action);
+      const lastAdvance = { endedAtMs: outcome.endedAtMs, tookMs, target, reached: target, readBytes };
       const slot = { ...(memory.slots.get(action.slot) ?? unknownSlot), lastAdvance };
       return { ...memory, slots: new Map(memory.slots).set(action.slot, slot) };
     }

@@ -20,6 +20,7 @@ import { toJson } from '../terminal/json.ts';
 import { type Colour, type Fitting, paint } from '../terminal/table.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { programVersion } from '../version.ts';
+import { advanceFindings } from './advance-checkup.ts';
 import { barrierFindings } from './barrier-checkup.ts';
 import { patroniKeys } from './beside-patroni.ts';
 import { bootUnitFinding, bootUnits } from './boot-units.ts';
@@ -152,6 +153,7 @@ export async function examine(
   const checked = [
     ...clusterFindings(keys, ofPatroni),
     ...firstSlotFindings(turn.view),
+    ...advanceFindings(keys),
     ...localFindings(turn).filter(({ subject }) => !(needsMemory.has(subject) && reported.includes(subject))),
     ...patroniGateFindings(turn.view),
     ...others.flatMap((name) => memberFindings(keys, name)),

@@ -66,8 +66,9 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   far_behind: {
     means:
-      'The copy on this standby is far behind. After a failover, the consumer receives many changes twice, but loses none.',
-    byItself: 'The copy advances as soon as the standby has replayed that far.',
+      'The copy on this standby is too far behind to catch up within seconds of a promotion. The consumer then receives many changes twice, but loses none.',
+    byItself:
+      'The copy advances when the standby has replayed that far, and a long transaction on the primary has ended.',
   },
   unprotected: {
     means: 'A consumer created this slot, and no standby has a copy. The next failover loses it.',

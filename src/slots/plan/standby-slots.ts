@@ -3,7 +3,7 @@
 // The plan compares the slots that the leader has published with those of the local server. It reacts to no event, so a missed
 // `status` or a restart of the agent loses nothing. It changes nothing unless that `status` is of the present term and of this
 // server's timeline, because slots on a new primary can be behind those on the former one. Only a standby that is excluded drops
-// its copies on any timeline.
+// its copies on any timeline, and `catch-up.ts` uses the last `status` of a primary that has stopped.
 //
 // Copy. A slot that is missing or unusable here is made from the template (`templates.ts`), by a file copy (`copy.ts`), or by
 // PostgreSQL itself (`native.ts`). `view/method.ts` chooses.
@@ -12,7 +12,7 @@
 // itself checks that the server is in recovery. An agent that has not yet seen the promotion would otherwise move the consumer's
 // slot past the point where the timelines diverge, and skip changes. Each slot has its own action, so failures, back-off and
 // metrics stay apart, and the adapter joins the statements per database. From 17 on one connection could serve all databases,
-// but a slot held from another database crashes a standby that replays DROP DATABASE.
+// but a slot held from another database crashes a standby that replays DROP DATABASE. `advances.ts` decides how often.
 //
 // Cleanup. A copy that nobody follows retains WAL and catalog rows forever, so it must go. Dropping every slot that `status`
 // lacks would be wrong: from 16 on a consumer can create its own slot on a standby, and nothing on disk tells that from a copy.
@@ -21,7 +21,6 @@
 // The last copy of a slot that the primary has lost stays too, and no leftover is dropped while Consul is silent.
 
 import { currentStatus } from '../../cluster/members.ts';
-import { minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Method } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
@@ -50,9 +49,10 @@ import { mayRestartFor, methodsOf } from '../view/method.ts';
 import { isReadDue } from '../view/reads.ts';
 import { invalidSlots, isConfigCurrent } from '../view/retirement.ts';
 import { consumerTimeoutMs, isConsumerIdle } from '../view/slot-memory.ts';
-import { isStalled, mayNeedRepair, needsSecondAdvance, staysAhead } from '../view/stalled.ts';
+import { isStalled, mayNeedRepair, staysAhead } from '../view/stalled.ts';
 import { templateFor } from '../view/templates.ts';
 import { damageOf, isStillItsConsumers } from '../view/verdict.ts';
+import { planAdvances } from './advances.ts';
 import { hasRoom } from './budget.ts';
 import { planCopy } from './copy.ts';
 import { dropUnused } from './drop-unused.ts';
@@ -66,8 +66,6 @@ import { isTemplateCatchingUp, planTemplateCopies, planTemplates } from './templ
  * constantly.
  */
 const readerTimeoutMs = 5_000;
-/** The longest pause after an advance, since the next one may be short. */
-const longestPauseMs = 10_000;
 
 /** Logical slots on a standby: copies missing ones, advances the others, and drops those that nobody follows. */
 export function planStandbySlots(view: View): readonly Intent[] {
@@ -116,11 +114,11 @@ export function planStandbySlots(view: View): readonly Intent[] {
       ? []
       : fromTemplate.filter((slot) => !isFileCopyDue(view, look, slot));
   const upkeep: Intent[] = [];
-  for (const slot of present)
-    upkeep.push(...inTheWay(look, slot), ...endReader(view, slot), ...advance(view, look, slot));
+  for (const slot of present) upkeep.push(...inTheWay(look, slot), ...endReader(view, slot));
   return [
     ...left.map(({ name }) => hold(`slot ${name}`, { code: 'name_taken_by_consumer' })),
     ...upkeep,
+    ...planAdvances(view, look, present),
     ...probe(view, look, followed),
     ...planCopy(view, look, toFileCopy.filter(isMissing), [
       ...toFileCopy.filter((slot) => damaged.has(slot)),
@@ -193,32 +191,6 @@ function isReplaceable(view: View, look: ServerLook, { name, report }: FollowedS
   if (local.database !== report.database && !look.databases.includes(report.database)) return false;
   // The leader's `status` may be older than this setting.
   return !isIgnored(configOf(view), local);
-}
-
-/**
- * S1: the target is the consumer's confirmed position on the primary. The statement itself never goes beyond what is replayed
- * here, nor backward.
- */
-function advance(view: View, look: ServerLook, followed: FollowedSlot): readonly Intent[] {
-  const local = localLogical(look, followed.name);
-  if (local?.confirmedFlushLsn == null || local.synced || local.temporary) return [];
-  if (local.confirmedFlushLsn > followed.position) return [];
-  const needsRead = isReadDue(view, local);
-  if (local.confirmedFlushLsn === followed.position && !needsRead && !needsSecondAdvance(view, followed)) return [];
-  if (damageOf(followed, local) !== null || followed.report.invalidation !== null) return [];
-  if (local.active) return [hold(`slot ${followed.name}`, { code: 'decoded_here' })];
-  const last = view.memory.slots.get(followed.name)?.lastAdvance ?? null;
-  if (last !== null) {
-    // The last advance stopped where replay ended. Only a newer look can show further replay.
-    const isOutOfReach = minLsn(followed.position, look.replayedLsn ?? 0n) <= local.confirmedFlushLsn;
-    if (last.reached < last.target && isOutOfReach && !needsRead)
-      return [hold(`slot ${followed.name}`, { code: 'replay_behind' })];
-    // Every advance decodes from restart_lsn again, even for a small step (FACTS 2). So advances take at most half of the time.
-    if (view.nowMs < last.endedAtMs + Math.min(last.tookMs, longestPauseMs)) return [];
-  }
-  return [
-    act({ kind: 'advance_logical_slot', slot: followed.name, database: local.database, target: followed.position }),
-  ];
 }
 
 /** Probes run one at a time, and leave a slot free for PostgreSQL's synchronization. */

@@ -26,6 +26,7 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { laneOf } from '../../domain/action-table.ts';
 import { keyOf } from '../../domain/action.ts';
+import { advanceBytes } from '../../domain/advance-cost.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { decodingOf, type ServerLook } from '../../domain/server.ts';
@@ -34,7 +35,10 @@ import { templateName, walHolderName } from '../../domain/template.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { findSlot, type FollowedSlot } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
+import { mayMoveRestart } from '../view/advances.ts';
+import { allowanceLeft } from '../view/allowance.ts';
 import { undecodableWith } from '../view/output-plugins.ts';
+import { pauseAfterRead } from '../view/reads.ts';
 import { templateDamage, templateDatabase, templateFor, templateIn, templateSlots } from '../view/templates.ts';
 import { damageOf } from '../view/verdict.ts';
 import { hasRoom, roomReason } from './budget.ts';
@@ -44,8 +48,8 @@ import { tableSyncsToCopy } from './table-sync-copies.ts';
 
 /** A template may lag a little. Each copy of it decodes again what it lags behind. */
 const advanceEveryMs = 2_000;
-/** Every advance decodes from restart_lsn again (FACTS 2). So advances take at most this part of the time. */
-const advanceShare = 0.1;
+/** A primary that writes logs its running transactions every 15 s. */
+const snapshotWithinMs = 20_000;
 
 /** The template does not wait for a consumer that has confirmed nothing for this long, because a template that stays holds WAL. */
 const consumerPauseMs = 30_000;
@@ -105,10 +109,20 @@ function advanceTemplate(view: View, template: LogicalSlot, waiting: readonly Fo
   const target = [...waiting.map(({ position }) => position), ...begun]
     .filter((position) => position >= from)
     .reduce((least: Lsn, position) => minLsn(least, position), limit);
-  if (target <= from) return [];
-  const last = view.memory.slots.get(template.name)?.lastAdvance ?? null;
-  if (last !== null && view.nowMs < last.endedAtMs + Math.max(advanceEveryMs, last.tookMs / advanceShare)) return [];
+  if (target <= from || !isAdvanceDue(view, template, target)) return [];
   return [act({ kind: 'advance_logical_slot', slot: template.name, database: template.database, target })];
+}
+
+/** Only the template's `restart_lsn` matters, because each copy reads from there. So it never overdraws the allowance for less. */
+function isAdvanceDue(view: View, template: LogicalSlot, target: Lsn): boolean {
+  const last = view.memory.slots.get(template.name)?.lastAdvance ?? null;
+  if (last === null) return true;
+  const pausedMs = view.nowMs - last.endedAtMs;
+  if (pausedMs < Math.max(advanceEveryMs, last.tookMs)) return false;
+  if (mayMoveRestart(view, template) || advanceBytes(template.restartLsn, target) <= allowanceLeft(view)) return true;
+  // While no consumer moves, only an attempt shows whether `restart_lsn` can. If the last one failed, a transaction may be open.
+  const hasMoved = last.unmovedDespite === undefined;
+  return pausedMs >= (hasMoved ? snapshotWithinMs : Math.max(snapshotWithinMs, pauseAfterRead(view, template.name)));
 }
 
 const farBehindBytes = 4n * 1024n * 1024n;

@@ -132,12 +132,16 @@ export function createLocalServer(
   const timelineOfStandby = standbyTimeline({ replicationConnection: withEitherRole, ask, isBarred });
   const patient = (database: string, signal: AbortSignal): Promise<Connection> =>
     pool.admit('decoding', () => open({ statementTimeoutMs: timeouts.decodeMs }, signal, database), signal);
+  const closing = new AbortController();
   const advancer = createAdvancer({
-    ...{ pool, clock, timeoutMs: timeouts.advanceMs },
+    pool,
+    clock,
+    ask,
+    closed: closing.signal,
+    timeoutMs: timeouts.advanceMs,
     connect: (database, statementTimeoutMs, signal) => open({ statementTimeoutMs }, signal, database),
   });
   const prober = createProber(pool, clock, timeouts.advanceMs);
-  const closing = new AbortController();
   const pace = { clock, awaitedMs: settings.slotNotes === null ? timeouts.lookMs : agentAwaitsMs };
   const briefly = (database: string, signal: AbortSignal, options: Partial<ConnectOptions> = {}): Promise<Connection> =>
     pool.admit('short', () => open(options, signal, database), signal);

@@ -1,8 +1,12 @@
 import { laneOf } from '../../domain/action-table.ts';
-import { type Action, type ActionOf, keyOf, type Outcome } from '../../domain/action.ts';
-import type { SlotPosition } from '../../domain/slot.ts';
-import { findSlot } from '../../turn/select.ts';
+import { type Action, type ActionOf, isDone, keyOf, type Outcome } from '../../domain/action.ts';
+import { advanceBytes } from '../../domain/advance-cost.ts';
+import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import type { LogicalSlot, SlotPosition } from '../../domain/slot.ts';
+import { isTemplateName } from '../../domain/template.ts';
+import { findSlot, followedByName, followedSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
+import { paidUntilAfter } from './allowance.ts';
 import { ledgerAfterTemplateCopies } from './ledger.ts';
 import { movedSlot, withMovedSlots } from './moved-slots.ts';
 import { unknownSlot } from './slot-memory.ts';
@@ -18,12 +22,30 @@ export function isSlotMove(action: Action): boolean {
   return isAdvance(action) || action.kind === 'copy_from_template';
 }
 
+/**
+ * How far the `restart_lsn` of this copy can move, as the consumer's slot on the primary shows; null = not known. The template is
+ * ahead of all consumers, so it can reach the furthest of theirs.
+ */
+function reachableRestart(view: View, name: string): Lsn | null {
+  if (!isTemplateName(name)) return followedByName(view).get(name)?.report.restartLsn ?? null;
+  return (followedSlots(view) ?? []).reduce((most, { report }) => maxLsn(most, report.restartLsn ?? 0n), 0n);
+}
+
+/** Whether an advance can be expected to move the copy's `restart_lsn`, and so to release WAL. */
+export function mayMoveRestart(view: View, copy: LogicalSlot): boolean {
+  const reachable = reachableRestart(view, copy.name);
+  if (reachable === null || copy.restartLsn === null) return true;
+  // Where replay is behind, for example, the copy cannot follow. It is tried again when the primary's slot has moved on.
+  const hasFailed = view.memory.slots.get(copy.name)?.lastAdvance?.unmovedDespite === reachable;
+  return reachable > copy.restartLsn && !hasFailed;
+}
+
 /** The view after these moves have started. */
 export function withStartedMoves(view: View, actions: readonly Action[]): View {
   if (actions.length === 0) return view;
   const running = new Map(view.running);
   for (const action of actions) running.set(laneOf(action), { action, sinceMs: view.nowMs });
-  return { ...view, running };
+  return { ...view, running, memory: { ...view.memory, readsPaidUntilMs: paidUntilAfter(view, actions) } };
 }
 
 /** The view after these advances have succeeded. */
@@ -47,9 +69,21 @@ export function withFinishedAdvances(view: View, outcomes: readonly Extract<Outc
     positions.set(name, now);
     const before = slots.get(name) ?? unknownSlot;
     const isRepeated = before.lastAdvance?.reached === now.position;
-    const lastAdvance = { endedAtMs, tookMs: endedAtMs - startedAtMs, target, reached: now.position, isRepeated };
-    slots.set(name, { ...before, lastAdvance });
     const slot = look === null ? undefined : findSlot(look, name);
+    const restartLsn = slot?.restartLsn ?? null;
+    const lastAdvance = {
+      endedAtMs,
+      tookMs: endedAtMs - startedAtMs,
+      target,
+      reached: now.position,
+      isRepeated,
+      readBytes: advanceBytes(restartLsn, now.position),
+      ...(restartLsn === now.restartLsn ? { unmovedDespite: reachableRestart(view, name) } : {}),
+    };
+    // Without a leader, no look can prove that the consumer has confirmed this position.
+    const isProved =
+      isDone('advance_logical_slot', done) && done.action.catchUp === 'standby' && now.position === target;
+    slots.set(name, { ...before, lastAdvance, consumedTo: isProved ? target : before.consumedTo });
     if (slot?.type === 'logical' && slot.confirmedFlushLsn !== now.position) movedAtMs = view.nowMs;
   }
   return {

@@ -55,6 +55,7 @@ function beginWatching(view: View, look: ServerLook): Arrivals {
   );
   return {
     timeline: look.timeline,
+    sinceMs: view.nowMs,
     formerStatus: isOfAnother ? lastStatus : null,
     initial,
     positions: initial,
@@ -77,7 +78,9 @@ function firstConnections(
     const [position, start] = [known.positions.get(slot), starts.get(slot)];
     if (position !== undefined && start !== undefined) first.set(slot, { position, start });
     const isMovedByAgent = view.running.has(`slot:${slot}`) || view.unconfirmed.has(`slot:${slot}`);
-    const wasRead = confirmed.get(slot) !== position && !isMovedByAgent;
+    // The catch-up moves a slot at most to its last published position.
+    const isBeyondCatchUp = (confirmed.get(slot) ?? Infinity) > (known.formerStatus?.slots.get(slot) ?? 0n);
+    const wasRead = confirmed.get(slot) !== position && !isMovedByAgent && isBeyondCatchUp;
     if (start !== undefined || wasRead) awaited.delete(slot);
   }
   return { awaited, first };

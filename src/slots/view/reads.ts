@@ -12,6 +12,7 @@ import type { LogicalSlot } from '../../domain/slot.ts';
 import { keepsFailing } from '../../turn/repeated-failures.ts';
 import { type FollowedSlot, followedSlots, slotFailure } from '../../turn/select.ts';
 import type { Failure, View } from '../../turn/view.ts';
+import { paymentMs } from './allowance.ts';
 
 const usualPauseMs = 30_000;
 /** With these, reading idle copies costs the same small share of the time, however many, long and scattered they are. */
@@ -56,8 +57,16 @@ export function isReadDue(view: View, copy: LogicalSlot): boolean {
 function pausesSinceRead(view: View, { name, synced }: LogicalSlot, graceMs: number): number {
   const last = view.memory.slots.get(name)?.lastAdvance ?? null;
   const readAtMs = last?.endedAtMs ?? (synced ? view.memory.native.synced.get(name)?.sinceMs : undefined) ?? -Infinity;
-  const pauseMs = Math.max(usualPauseMs, pauseFor(followedSlots(view)), (last?.tookMs ?? 0) * pausePerReadMs);
+  const pauseMs = Math.max(usualPauseMs, pauseFor(followedSlots(view)), pauseAfterRead(view, name));
   return (view.nowMs - readAtMs - graceMs) / pauseMs;
+}
+
+/** A pause after which reading the slot again stays within its share of the standby's allowance, and of the time. */
+export function pauseAfterRead(view: View, name: string): number {
+  const last = view.memory.slots.get(name)?.lastAdvance ?? null;
+  if (last === null) return 0;
+  const shares = Math.max(1, followedSlots(view)?.length ?? 0);
+  return Math.max(paymentMs(last.readBytes ?? 0n) * shares, last.tookMs * pausePerReadMs);
 }
 
 const pauseFor = onceForEach((followed: readonly FollowedSlot[] | null): number => {

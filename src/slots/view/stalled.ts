@@ -35,8 +35,13 @@ const reasonsBySlot = onceForEach((verdicts: readonly SlotVerdict[]): ReadonlyMa
  * the first record of running transactions that it passes. The next one moves them to the last (FACTS 2).
  */
 export function needsSecondAdvance(view: View, slot: FollowedSlot): boolean {
-  const reason = reasonsBySlot(view.verdicts).get(slot.name);
-  return reason !== undefined && earlyStarts.has(reason.code) && !isAdvancedTwice(view, slot);
+  return startsTooEarly(view, slot) && !isAdvancedTwice(view, slot);
+}
+
+/** Whether the copy must advance to become ready. */
+export function startsTooEarly({ verdicts }: View, { name }: FollowedSlot): boolean {
+  const reason = reasonsBySlot(verdicts).get(name);
+  return reason !== undefined && earlyStarts.has(reason.code);
 }
 
 /** A ready copy needs no repair, so a plan can skip several checks for it. */

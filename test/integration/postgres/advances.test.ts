@@ -167,4 +167,28 @@ describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $
     await eventually(async () => (await stat(log)).size === 0, { what: 'an empty log' });
     expect((await stat(`${log}.1`)).uid).toBe((await stat(log)).uid);
   });
+
+  test('after a promotion, only the catch-up moves a slot, and only for some seconds', async () => {
+    const [first, second, third] = slots.slice(1).map((slot) => ({ ...slot, catchUp: 'promoted' as const }));
+    const target = await write();
+    const agent = await agentOn(standby);
+    await standby.promote();
+    const positionAfter = async (slot: Omit<Parameters<LocalServer['advanceLogicalSlot']>[0], 'target'>) =>
+      (await agent.advanceLogicalSlot({ ...slot, target }, never)).position;
+    expect(await positionAfter(first!)).toBeLessThan(target);
+    await agent.look(never);
+    expect(await positionAfter(first!)).toBe(target);
+    expect(await positionAfter({ ...second!, catchUp: undefined })).toBeLessThan(target);
+    expect(await positionAfter({ ...second!, catchUp: 'standby' })).toBeLessThan(target);
+    if (postgres.major < 17) return;
+
+    // An advance of a slot with `failover` holds that slot while it waits for a standby that never comes.
+    await standby.query(`select pg_create_physical_replication_slot('absent', true)`);
+    await standby.query(`select pg_create_logical_replication_slot('held', 'pgoutput', false, false, true)`);
+    await standby.alterSystem({ synchronized_standby_slots: 'absent' });
+    await standby.query(`select pg_logical_emit_message(true, 'test', 'x')`);
+    const held = { name: 'held', database: 'postgres', target: 1n << 60n, catchUp: 'promoted' } as const;
+    await expect(agent.advanceLogicalSlot(held, never)).rejects.toThrow(/user request/);
+    expect(await positionAfter(third!)).toBeLessThan(target);
+  });
 });

@@ -1,14 +1,18 @@
 import type { Clock } from '../../../base/clock.ts';
+import { catchUpMs } from '../../../domain/advance-cost.ts';
 import { type Lsn, maxLsn, minLsn } from '../../../domain/lsn.ts';
-import type { SlotPosition } from '../../../domain/slot.ts';
+import type { CatchUp, SlotPosition } from '../../../domain/slot.ts';
 import { majorOf, oldestMajor } from '../../../domain/version.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { hasState } from '../../../postgres/connection/expected-error.ts';
 import type { Pool } from '../../../postgres/connection/pool.ts';
 import { sqlstate } from '../../../postgres/connection/sqlstate.ts';
+import type { Statement } from '../../../postgres/connection/statement.ts';
+import { pause } from '../../../postgres/control/pause.ts';
 import { ServerError } from '../../../postgres/port.ts';
 import type { LookRow } from '../../../postgres/sql/look.ts';
 import { type Advanced, advanceSlots } from '../sql/advance-slot.ts';
+import { cancelAdvances } from '../sql/cancel-advances.ts';
 import { endWithClient } from '../sql/create-logical-slot.ts';
 import { slotSpan } from '../sql/slot-span.ts';
 import { inBatches } from './batches.ts';
@@ -19,6 +23,7 @@ export interface Advance {
   /** A logical slot's own database (see `slotActions`). */
   readonly database: string;
   readonly target: Lsn;
+  readonly catchUp?: CatchUp | undefined;
 }
 
 export interface Advancer {
@@ -36,6 +41,10 @@ export interface AdvancerOptions {
   /** The statement timeout of the pool's connections. */
   readonly timeoutMs: number;
   readonly connect: (database: string, statementTimeoutMs: number, signal: AbortSignal) => Promise<Connection>;
+  /** Runs a short statement in any database. */
+  readonly ask: (statement: Statement<null>, signal: AbortSignal) => Promise<null>;
+  /** Aborted when the adapter is closed. */
+  readonly closed: AbortSignal;
 }
 
 const leastStepBytes = 128n * 1024n * 1024n;
@@ -43,7 +52,7 @@ const leastStepBytes = 128n * 1024n * 1024n;
 const timeoutFactor = 6;
 const longestStepMs = 24 * 3_600_000;
 
-export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOptions): Advancer {
+export function createAdvancer({ pool, clock, timeoutMs, connect, ask, closed }: AdvancerOptions): Advancer {
   let major = oldestMajor;
   /** Slots whose last advance failed. They get statements of their own, so that they cannot fail others (S5). */
   const failing = new Set<string>();
@@ -51,11 +60,27 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
   const stepping = new Map<string, number>();
   const runningSteps = new Set<Connection>();
 
+  let wasInRecovery = false;
+  /** Whether the server has just been promoted, so that the catch-up may still move slots. */
+  let isCatchingUp = false;
+
   const enqueue = inBatches<Advance, Exclude<Advanced, 'postponed'>>({
     pool,
-    groupOf: ({ name, type }) => (failing.has(name) ? `only ${name}` : type),
-    statement: ({ type }, slots) => advanceSlots(type, slots, major),
+    groupOf: ({ name, type, catchUp }) => (failing.has(name) ? `only ${name}` : (catchUp ?? type)),
+    statement: ({ type, catchUp }, slots) => {
+      // A statement can wait for a connection, or be repeated for each of its slots after it was canceled.
+      const isLate = catchUp === 'promoted' && !isCatchingUp;
+      return advanceSlots(type, slots, major, isLate ? 'standby' : catchUp);
+    },
   });
+
+  /** After a promotion the consumer needs its slot. The server continues an advance whose client has left. */
+  const limitCatchUp = async (): Promise<void> => {
+    isCatchingUp = true;
+    await pause(clock, catchUpMs, closed);
+    isCatchingUp = false;
+    if (!closed.aborted) await ask(cancelAdvances(), closed);
+  };
 
   const step = async (
     { name, type, database, target }: Advance,
@@ -83,7 +108,7 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
 
   return {
     advance: async (slot, signal) => {
-      const allowedMs = stepping.get(slot.name);
+      const allowedMs = slot.catchUp === 'promoted' ? undefined : stepping.get(slot.name);
       try {
         const advanced = await (allowedMs === undefined ? enqueue(slot, signal) : step(slot, allowedMs, signal));
         failing.delete(slot.name);
@@ -99,6 +124,9 @@ export function createAdvancer({ pool, clock, timeoutMs, connect }: AdvancerOpti
       major = majorOf(versionNum);
       // After a promotion the consumer needs its slot, which a running step holds.
       if (!inRecovery) for (const connection of runningSteps) void connection.close();
+      // If the advances cannot be canceled, their timeout ends them.
+      if (wasInRecovery && !inRecovery) void limitCatchUp().catch(() => null);
+      wasInRecovery = inRecovery;
       if (failing.size + stepping.size === 0) return;
       const names = new Set(slots.map(({ name }) => name));
       for (const known of [failing, stepping])

@@ -217,12 +217,21 @@ describe('what becomes of a slot', () => {
     expect(outcomeOf(verdict)).toBe(outcome);
   });
 
-  test('ready, but far behind its consumer', () => {
-    expect(outcomeOf(found(ready, 0x3000n), 0x3000n + 17n * 1_048_576n)).toBe('repeats');
+  test('ready, and behind its consumer by less than the catch-up can read', () => {
+    expect(outcomeOf(found(ready, 0x3000n), 0x3000n + 500n * 1_048_576n)).toBe('goes_on');
+  });
+
+  test('ready, but too far behind its consumer for the catch-up', () => {
+    expect(outcomeOf(found(ready, 0x3000n), 0x3000n + (5n << 30n))).toBe('repeats');
+  });
+
+  test('ready, but far behind, and synchronized by PostgreSQL, which has no catch-up', () => {
+    const synchronized = { ...found(ready, 0x3000n), method: 'native' } as const;
+    expect(outcomeOf(synchronized, 0x3000n + 17n * 1_048_576n)).toBe('repeats');
   });
 
   test('ready, on a standby that lacks the WAL which it would resend', () => {
-    expect(outcomeOf(found(ready, 0x3000n), 0x3000n + 17n * 1_048_576n, 0x4000n)).toBe('goes_on');
+    expect(outcomeOf(found(ready, 0x3000n), 0x3000n + (5n << 30n), 0x4000n)).toBe('goes_on');
   });
 
   test('one that no standby has is told with the command that protects it', () => {

@@ -105,7 +105,8 @@ test('S1: a slot on a standby is never moved past the published position, nor ba
       const slot = lookOf(view).slots.find((one) => one.name === action.slot);
       met(isTemplateName(action.slot) ? 'an advance of a template' : 'an advance of a copy');
       if (isTemplateName(action.slot)) expect(action.target <= statusOf(view)!.extras!.templateLsn!).toBe(true);
-      else expect(action.target).toBe(statusOf(view)?.slots.get(action.slot));
+      else if (action.catchUp === undefined) expect(action.target).toBe(statusOf(view)?.slots.get(action.slot));
+      else expect(action.target <= view.memory.lastStatus!.slots.get(action.slot)!).toBe(true);
       expect(slot?.type === 'logical' && slot.confirmedFlushLsn! <= action.target).toBe(true);
     }
   });

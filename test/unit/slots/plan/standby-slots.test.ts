@@ -140,7 +140,11 @@ describe('advancing a slot', () => {
     const view = withLook('beta', local, {
       consul: { contact: { kind: 'good', atMs: 0 }, keys: someKeys({ status: statusKey({ logical }, { slots }) }) },
     });
-    expect(actionsOf(view, 'advance_logical_slot').map((action) => action.slot)).toEqual(['orders', 'sales']);
+    expect(
+      actionsOf(view, 'advance_logical_slot')
+        .map((action) => action.slot)
+        .sort(),
+    ).toEqual(['orders', 'sales']);
     const stuck = after(view, [{ kind: 'started', action: advance }]);
     expect(actionsOf(stuck, 'advance_logical_slot').map((action) => action.slot)).toEqual(['sales']);
     const broken = after(view, [

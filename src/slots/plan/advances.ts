@@ -1,0 +1,105 @@
+// When a copy is advanced: by a budget while the primary runs, and at once when it has stopped (`catch-up.ts`).
+//
+// An advance reads all WAL from the copy's `restart_lsn`, however small its step is. That position moves only at a record of
+// running transactions, which the primary writes every 15 s, and not at all while a write transaction stays open. Following each
+// published position would thus read the same WAL many times for each slot. A longer interval alone does not help much: one advance
+// moves `restart_lsn` only to the first such record that it passes, so the next one reads nearly all of that WAL again.
+//
+// The cheapest time for an advance is just after the consumer has passed such a record. The primary's own slot shows that: its
+// `restart_lsn` is then ahead of the copy's. So there are two kinds of advances:
+//
+// - A necessary one can move `restart_lsn`, makes the copy ready, or renews the evidence for it (`view/reads.ts`). It never waits
+//   for the allowance. So a copy retains no more WAL or catalog rows than the consumer's slot, however busy the primary is.
+// - Any other only moves the confirmed position, and so saves repeated changes after a failover. It is paid from what the necessary
+//   ones leave of the standby's allowance (`view/allowance.ts`). At low rates of WAL that is never exhausted.
+
+import type { ActionOf } from '../../domain/action.ts';
+import { type Lsn, minLsn } from '../../domain/lsn.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import type { LogicalSlot } from '../../domain/slot.ts';
+import { act, hold, type Intent } from '../../turn/intent.ts';
+import { dueRequest, type FollowedSlot, localLogical } from '../../turn/select.ts';
+import type { View } from '../../turn/view.ts';
+import { mayMoveRestart } from '../view/advances.ts';
+import { allowanceLeft, bytesReadBy } from '../view/allowance.ts';
+import { isReadDue } from '../view/reads.ts';
+import { needsSecondAdvance, startsTooEarly } from '../view/stalled.ts';
+import { damageOf } from '../view/verdict.ts';
+import { mayStart } from './may-start.ts';
+
+type Advance = ActionOf<'advance_logical_slot'>;
+
+/** The longest pause after an advance, since the next one may be short. */
+const longestPauseMs = 10_000;
+
+/**
+ * S1: the target is the consumer's confirmed position on the primary. The statement itself never goes beyond what is replayed
+ * here, nor backward.
+ */
+export function planAdvances(view: View, look: ServerLook, copied: readonly FollowedSlot[]): readonly Intent[] {
+  const isSwitchoverDue = dueRequest(view) !== null;
+  const intents: Intent[] = [];
+  const optional: Advance[] = [];
+  for (const followed of copied) {
+    const copy = localLogical(look, followed.name);
+    if (copy === null || !wantsAdvance(view, followed, copy)) continue;
+    const obstacle = obstacleTo(view, look, followed.position, copy);
+    if (obstacle !== null) intents.push(obstacle);
+    if (obstacle !== null || isPausing(view, copy)) continue;
+    const advance: Advance = {
+      kind: 'advance_logical_slot',
+      slot: copy.name,
+      database: copy.database,
+      target: followed.position,
+    };
+    if (isSwitchoverDue || isNecessary(view, followed, copy)) intents.push(act(advance));
+    else optional.push(advance);
+  }
+  return [...intents, ...withinAllowance(view, optional).map(act)];
+}
+
+function wantsAdvance(view: View, followed: FollowedSlot, copy: LogicalSlot): boolean {
+  const position = copy.confirmedFlushLsn;
+  if (position === null || position > followed.position || copy.synced || copy.temporary) return false;
+  const isBehind = position < followed.position;
+  if (!isBehind && !isReadDue(view, copy) && !needsSecondAdvance(view, followed)) return false;
+  return damageOf(followed, copy) === null && followed.report.invalidation === null;
+}
+
+function obstacleTo(view: View, look: ServerLook, target: Lsn, copy: LogicalSlot): Intent | null {
+  const subject = `slot ${copy.name}`;
+  if (copy.active) return hold(subject, { code: 'decoded_here' });
+  // The last advance stopped where replay ended. Only a newer look can show further replay.
+  const last = view.memory.slots.get(copy.name)?.lastAdvance ?? null;
+  if (last === null || last.reached >= last.target || isReadDue(view, copy)) return null;
+  const isOutOfReach = minLsn(target, look.replayedLsn ?? 0n) <= (copy.confirmedFlushLsn ?? 0n);
+  return isOutOfReach ? hold(subject, { code: 'replay_behind' }) : null;
+}
+
+/** Even necessary advances of a copy take at most half of the time. */
+function isPausing({ memory, nowMs }: View, copy: LogicalSlot): boolean {
+  const last = memory.slots.get(copy.name)?.lastAdvance ?? null;
+  return last !== null && nowMs < last.endedAtMs + Math.min(last.tookMs, longestPauseMs);
+}
+
+function isNecessary(view: View, followed: FollowedSlot, copy: LogicalSlot): boolean {
+  return mayMoveRestart(view, copy) || startsTooEarly(view, followed) || isReadDue(view, copy);
+}
+
+/** Those that have waited longest go first. The last one may overdraw the allowance, so that no advance is too long for it. */
+function withinAllowance(view: View, advances: readonly Advance[]): readonly Advance[] {
+  let left = allowanceLeft(view);
+  if (left <= 0n) return [];
+  const costs = advances.map((advance) => ({ advance, bytes: bytesReadBy(view, advance) }));
+  const total = costs.reduce((sum, { bytes }) => sum + bytes, 0n);
+  if (total <= left) return advances;
+  const lastAtMs = ({ slot }: Advance): number => view.memory.slots.get(slot)?.lastAdvance?.endedAtMs ?? 0;
+  const paid: Advance[] = [];
+  for (const { advance, bytes } of costs.sort((a, b) => lastAtMs(a.advance) - lastAtMs(b.advance))) {
+    if (left <= 0n) break;
+    if (mayStart(view, advance).kind !== 'pass') continue;
+    paid.push(advance);
+    left -= bytes;
+  }
+  return paid;
+}
