@@ -7,6 +7,7 @@ import type pg from 'pg';
 import { missingToManage } from '../../sandbox/binaries.ts';
 import { findConsul, findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox, tailOf } from '../../sandbox/processes.ts';
+import { bulkTable, BusyWriter } from '../busy-writer.ts';
 import { makeAuthority, type Authority } from '../certificates.ts';
 import { eventually } from '../eventually.ts';
 import { fetchPatroni, type Patroni } from '../patroni/fetch.ts';
@@ -40,6 +41,9 @@ interface Parts {
 /** The port numbers in the names of the relay's sockets. */
 const relayPorts = { n1: 5001, n2: 5002, n3: 5003, old: 5004, connect: 6432 };
 
+/** The consumers with `test_decoding` would receive every row of their own database. */
+const busyDatabase = 'busy';
+
 /** A managed cluster of three members on a network of its own, with a writer and consumers. See development/network-lab.md. */
 export class Lab {
   readonly options: LabOptions;
@@ -50,6 +54,7 @@ export class Lab {
   readonly backup: Backup;
   readonly nameServer: NameServer;
   readonly writer: Writer;
+  readonly busyWriter: BusyWriter | null;
   readonly consumers = new Map<ConsumerName, LabConsumer>();
   /** The logical slots that every standby must have. */
   readonly slots: Set<string>;
@@ -70,6 +75,7 @@ export class Lab {
     this.nameServer = new NameServer(network);
     this.binDir = binDir;
     this.writer = new Writer(options.pace, ({ server, id }) => this.note(`${server} accepts writes, from row ${id}`));
+    this.busyWriter = options.walRate === null ? null : new BusyWriter(options.walRate);
     this.slots = new Set(options.consumers);
     this.consul = new LabConsul(network, options, consulBinary);
     this.agents = new Agents(network, patroni, (text) => this.fail(text), {
@@ -313,6 +319,10 @@ export class Lab {
     const schema = `CREATE ROLE app LOGIN PASSWORD '${password}' CONNECTION LIMIT 60; CREATE TABLE numbers (id int PRIMARY KEY);
       GRANT ALL ON numbers TO app; CREATE PUBLICATION numbers FOR TABLE numbers`;
     await eventually(() => this.sql(first, schema).then(() => true), waiting);
+    if (options.walRate !== null) {
+      await this.sql(first, `CREATE DATABASE ${busyDatabase}`);
+      await this.sql(first, bulkTable, busyDatabase);
+    }
     for (const member of without(members, first)) await this.agents.start(member);
     for (const name of options.consumers) {
       const consumer = await consumerKinds[name](this);
@@ -321,5 +331,12 @@ export class Lab {
     }
     if (options.backup) await this.backup.take(first);
     for (const member of members) void this.writer.keepWriting(member, this.urlOf(member, 'app'), this.closed);
+    void this.busyWriter?.keepWriting(() => this.#busyConnection(), this.closed);
+  }
+
+  /** The load follows the writer. */
+  #busyConnection(): pg.ClientConfig | null {
+    const { primary } = this.writer;
+    return primary === undefined ? null : { host: this.network.path(primary), database: busyDatabase };
   }
 }

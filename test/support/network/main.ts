@@ -115,9 +115,10 @@ const commands = commandLine('lab', process.argv.slice(2))
           ...integer('ttl', "The cluster's ttl in seconds; budgets grow with it", defaultTtl),
           default: defaultTtl,
         },
+        'wal-rate': integer('wal-rate', 'Keep the primary busy with so many MB of WAL per second'),
         rounds: { ...integer('rounds', 'Rounds for each seed'), default: 5 },
       }),
-    async ({ seed, minutes = null, mode, ttl, rounds, slack }) => {
+    async ({ seed, minutes = null, mode, ttl, rounds, walRate, slack }) => {
       await requireNamespaces();
       const result = await runRandom({
         firstSeed: seed,
@@ -125,6 +126,7 @@ const commands = commandLine('lab', process.argv.slice(2))
         mode,
         ttl,
         roundsPerSeed: rounds,
+        walRate,
         slackSeconds: slack,
         print,
       });

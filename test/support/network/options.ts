@@ -37,6 +37,8 @@ export interface LabOptions {
   /** Each has a slot of the same name. */
   readonly consumers: readonly ConsumerName[];
   readonly pace: Pace;
+  /** MB of WAL per second that a second writer adds, in a database without slots; null = there is none. */
+  readonly walRate: number | null;
   /** Further top-level settings of the cluster's configuration. */
   readonly dcs: Readonly<Record<string, unknown>>;
   /** Consul's `raft_multiplier`; null leaves the default. */
@@ -61,6 +63,7 @@ export const defaultOptions: LabOptions = {
   maxReplicationSlots: 200,
   consumers: ['stream', 'subscription', 'recvlogical'],
   pace: { pauseMs: 100, retryMs: 250 },
+  walRate: null,
   dcs: {},
   raftMultiplier: null,
   keepsConsulServers: false,

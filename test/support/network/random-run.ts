@@ -4,6 +4,7 @@ import { releases } from '../released/recording.ts';
 import { untilHealthy } from './health.ts';
 import type { Member } from './hosts.ts';
 import { Lab } from './lab.ts';
+import type { LabOptions } from './options.ts';
 import { actionNames, planOf, type Action, type Mode } from './random-plan.ts';
 import { describePromises, promisesOf } from './random-promises.ts';
 import { playRound } from './random-round.ts';
@@ -18,6 +19,8 @@ export interface RandomRun {
   /** A busy machine needs a longer lease than the default's. */
   readonly ttl: number;
   readonly roundsPerSeed: number;
+  /** See `LabOptions`. By default the cluster is not busy. */
+  readonly walRate?: number | undefined;
   readonly slackSeconds: number;
   readonly print: (line: string) => void;
 }
@@ -71,18 +74,25 @@ export function describePlayed(played: readonly Played[]): string {
   return counts.join(', ');
 }
 
+/** The seed's limit would invalidate every slot that stands still for a minute. This one lasts longer than a round, and bounds the disk use. */
+function busyOptions(options: Partial<LabOptions>, walRate: number): Partial<LabOptions> {
+  const retainedSeconds = 600;
+  return { ...options, walRate, maxSlotWalKeepSize: `${walRate * retainedSeconds}MB` };
+}
+
 async function runSeed(
   seed: number,
-  { mode, ttl, roundsPerSeed, slackSeconds, print }: RandomRun,
+  { mode, ttl, roundsPerSeed, walRate, slackSeconds, print }: RandomRun,
   hasTime: () => boolean,
 ): Promise<RandomResult> {
   const plan = planOf(seed, roundsPerSeed, mode);
-  print(`seed ${seed}: ${JSON.stringify(plan.options)}`);
+  const options = walRate === undefined ? plan.options : busyOptions(plan.options, walRate);
+  print(`seed ${seed}: ${JSON.stringify(options)}`);
   let lab: Lab | undefined;
   const played: Played[] = [];
   try {
     const release = plan.rounds[0]?.action === 'upgrade' ? { agentBin: await agentOf(releases.at(-1)!) } : {};
-    lab = await Lab.start({ ...plan.options, ...release, dcs: { ttl } });
+    lab = await Lab.start({ ...options, ...release, dcs: { ttl } });
     for (const round of plan.rounds) {
       const name = `seed ${seed} round ${played.length + 1}`;
       const promises = promisesOf(round, lab.options, ttl);
@@ -96,6 +106,7 @@ async function runSeed(
       const { summary, failures, gaps, logs } = await runTrial(lab, name, { ...promises, play }, slackSeconds);
       played.push({ action: round.action, isDone });
       print(summary);
+      if (lab.busyWriter !== null) print(`${name}: ${Math.round(lab.busyWriter.walBytes / 1e6)} MB of load so far`);
       if (logs !== null)
         return { played, restores: 0, findings: [[`${name}, logs in ${logs}`, ...failures].join('\n  ')] };
       for (const { slot, why } of gaps) print(`${name}: permitted gap in ${slot}: ${why}`);
@@ -139,5 +150,6 @@ async function finalFailures(lab: Lab): Promise<string[]> {
   await lab.sql(leader, 'LOCK TABLE numbers; REVOKE INSERT ON numbers FROM app');
   const differences = await lab.backup.differencesFrom(leader);
   await lab.checkNeighbors();
+  if (lab.busyWriter?.walBytes === 0) lab.fail('the busy writer wrote nothing');
   return [...differences, ...lab.failures];
 }

@@ -23,8 +23,15 @@ import { allTrials } from './spread.ts';
 import type { State, Trial } from './state.ts';
 import { runTrial, startSound, type Origin } from './trial.ts';
 
-/** A trial mostly waits for the verdict. */
-const atOnce = Number(process.env['SLOTKEEPER_TEST_AT_ONCE'] || 8);
+export interface SweepOptions {
+  /** Above this load average, only one state runs at a time. */
+  readonly maxLoad?: number;
+  /** MB of WAL per second that each primary writes from the moment its pair is green. By default it is not busy. */
+  readonly walRate?: number;
+}
+
+/** A quiet trial mostly waits for the verdict. A busy one needs CPU time, and up to 2 GB of disk space. */
+const usuallyAtOnce = { quiet: 8, busy: 2 };
 
 /** States start one by one, so that their drills do not coincide and the load average can follow. */
 const startEveryMs = 5_000;
@@ -34,11 +41,14 @@ const control: State = { name: 'control', isCentral: true, isSound: true, apply:
 /** Bypasses vitest's console, which would put a heading above every line. */
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-/** Prints each result as it comes, and the summary. Above the load average `maxLoad`, only one state runs at a time. */
+/** Prints each result as it comes, and the summary. */
 export function sweep(
   choose: (all: readonly Trial[]) => readonly Trial[],
-  maxLoad = Infinity,
+  { maxLoad = Infinity, walRate }: SweepOptions = {},
 ): Promise<readonly Result[]> {
+  const atOnce = Number(
+    process.env['SLOTKEEPER_TEST_AT_ONCE'] || usuallyAtOnce[walRate === undefined ? 'quiet' : 'busy'],
+  );
   return inSandbox(print, async (sandbox) => {
     const config = { limits: { http_max_conns_per_client: 2_000 } };
     const consul = await startConsul(sandbox, { consul: await findConsul(), mode: 'dev', config });
@@ -54,7 +64,7 @@ export function sweep(
     ];
     await Promise.all(
       majorsOr([15, 18]).map(async (major) => {
-        const origin = await prepareOrigin(sandbox, consul, major);
+        const origin = await prepareOrigin(sandbox, consul, major, walRate ?? null);
         origins.set(major, origin);
         states.set(major, [...ofEveryMajor, ...harmlessStates(major), ...(await inventoryOf(origin))]);
       }),
@@ -82,13 +92,18 @@ export function sweep(
   });
 }
 
-async function prepareOrigin(outer: Sandbox, consul: ConsulAgent, major: number): Promise<Origin> {
+async function prepareOrigin(
+  outer: Sandbox,
+  consul: ConsulAgent,
+  major: number,
+  walRate: number | null,
+): Promise<Origin> {
   const postgres = await findPostgres(major);
   const sandbox = await Sandbox.open();
   outer.atClose(() => sandbox.close());
   const prepared = await emptyPair(sandbox, postgres);
   await prepare(prepared, consul);
-  return { consul, postgres, prepared };
+  return { consul, postgres, prepared, walRate };
 }
 
 /** The states that a running copy shows: its files and its settings. */

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { describeError } from '../../../src/base/errors.ts';
 import { Consumer } from '../../demo/consumer.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
+import { bulkTable, BusyWriter } from '../busy-writer.ts';
 import { eventually } from '../eventually.ts';
 import type { Pair } from './pair.ts';
 
@@ -46,6 +47,15 @@ export class Traffic {
         if (this.writeError !== null) await delay(pauseMs, undefined, { signal }).catch(() => undefined);
       }
     })();
+  }
+
+  /** Adds so many MB of WAL per second until the writer stops. It uses another database, which the states do not change. */
+  async startLoad(walRate: number): Promise<void> {
+    const { primary } = this.#pair;
+    await primary.query(bulkTable);
+    const load = new BusyWriter(walRate);
+    void load.keepWriting(() => ({ connectionString: primary.connUrl() }), this.#stop.signal);
+    await eventually(() => load.walBytes > 0, { what: 'the load to begin' });
   }
 
   async stopWriter(): Promise<void> {

@@ -21,6 +21,8 @@ export interface Origin {
   readonly consul: ConsulAgent;
   readonly postgres: PostgresBinaries;
   readonly prepared: Pair;
+  /** See `SweepOptions`. */
+  readonly walRate: number | null;
 }
 
 /** Starts a copy of the prepared pair with its agents and traffic, and waits until it is green. */
@@ -68,6 +70,7 @@ async function attempt(trial: Trial, origin: Origin, until: Until): Promise<Resu
 async function play(trial: Trial, pair: Pair, origin: Origin, until: Until): Promise<Result> {
   const { name, state, pace } = trial;
   const { members, traffic } = await startSound(pair, origin, state);
+  if (origin.walRate !== null) await traffic.startLoad(origin.walRate);
   if (pace === 'idle' || state.needsBacklog === true) await traffic.writeBacklog();
   if (state.isHarmless === true) return playHarmless(trial, pair, members, traffic);
   await state.apply(pair);

@@ -12,7 +12,7 @@ const hourMs = 3_600_000;
 // The timeout is longer than the limit, so that a slow run still prints its summary.
 test('the verdict predicts the failover in every state', { timeout: 4 * hourMs }, async () => {
   const startedAtMs = performance.now();
-  const results = await sweep((all) => (pattern === '' ? fullSweep(all) : named(all, pattern)), maxLoad);
+  const results = await sweep((all) => (pattern === '' ? fullSweep(all) : named(all, pattern)), { maxLoad });
   expectRightVerdicts(results);
   if (pattern !== '') return;
   expect.soft(judged(results).length, 'the states that PostgreSQL accepts').toBeGreaterThanOrEqual(200);
