@@ -11,16 +11,7 @@ import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/p
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { testWhere } from '../../support/where.ts';
-import {
-  eachPostgres,
-  localServer,
-  logicalSlot,
-  never,
-  settingsFor,
-  superuser,
-  untilFailoverIsSet,
-  whileLogging,
-} from './servers.ts';
+import { eachPostgres, localServer, logicalSlot, never, settingsFor, superuser, whileLogging } from './servers.ts';
 
 /** What people set for all sessions of a server, a database or a role, in the worst value. */
 const hostile: Readonly<Record<string, string>> = {
@@ -230,7 +221,7 @@ describe.each(await eachPostgres())('sessions on PostgreSQL $version', (postgres
 
   testWhere(major >= 17)('mark slots over a replication connection', async () => {
     await above.createLogicalSlot({ name: 'marked', database: 'postgres', plugin: 'pgoutput' }, never);
-    await untilFailoverIsSet(above, { name: 'marked', failover: true });
+    await above.setFailover({ name: 'marked', failover: true }, never);
     expect(logicalSlot((await above.look(never)).slots, 'marked').failover).toBe(true);
   });
 });

@@ -7,15 +7,7 @@ import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
 import { slowdown } from '../../support/slowdown.ts';
 import { testWhere } from '../../support/where.ts';
-import {
-  eachPostgres,
-  localServer,
-  logicalSlot,
-  lookUntil,
-  never,
-  untilFailoverIsSet,
-  whileLogging,
-} from './servers.ts';
+import { eachPostgres, localServer, logicalSlot, lookUntil, never, whileLogging } from './servers.ts';
 
 const plugin = 'test_decoding';
 
@@ -61,7 +53,7 @@ describe.each(await eachPostgres())("PostgreSQL's own synchronisation, PostgreSQ
   testWhere(since17)('of a slot that is marked later needs settings only, and no restart', async () => {
     const before = await below.look(never);
     await above.createLogicalSlot({ name: 'marked', database: 'postgres', plugin }, never);
-    await untilFailoverIsSet(above, { name: 'marked', failover: true });
+    await above.setFailover({ name: 'marked', failover: true }, never);
     expect(logicalSlot((await above.look(never)).slots, 'marked').failover).toBe(true);
 
     await below.setFeedback('on', never);
@@ -186,7 +178,7 @@ describe.each(await eachPostgres())("PostgreSQL's own synchronisation, PostgreSQ
     }
     await lookUntil(above, ({ slots }) => !logicalSlot(slots, 'busy').active);
     expect(logicalSlot((await above.look(never)).slots, 'busy').failover).toBe(false);
-    await untilFailoverIsSet(above, { name: 'busy', failover: true });
+    await above.setFailover({ name: 'busy', failover: true }, never);
     expect(logicalSlot((await above.look(never)).slots, 'busy').failover).toBe(true);
   });
 
@@ -197,7 +189,7 @@ describe.each(await eachPostgres())("PostgreSQL's own synchronisation, PostgreSQ
     await expect(below.setFailover({ name: 'template', failover: true }, never)).rejects.toMatchObject({
       sqlstate: '0A000',
     });
-    await untilFailoverIsSet(above, { name: 'kept', failover: false });
+    await above.setFailover({ name: 'kept', failover: false }, never);
     expect(logicalSlot((await above.look(never)).slots, 'kept').failover).toBe(false);
   });
 });

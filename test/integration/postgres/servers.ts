@@ -1,7 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LogicalSlot, Slot } from '../../../src/domain/slot.ts';
-import { hasState } from '../../../src/postgres/connection/expected-error.ts';
-import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { type Credentials, defaultTimeouts, type LocalServerSettings } from '../../../src/postgres/settings.ts';
 import { createLocalServer } from '../../../src/slots/postgres/local-server.ts';
@@ -10,7 +8,6 @@ import { findPostgres } from '../../sandbox/locate.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { clusterMajors, postgresMajors, postgresMajorsSince } from '../../support/majors.ts';
 import { systemClock } from '../../support/system-clock.ts';
-import { eventually } from '../../support/eventually.ts';
 
 /** The servers that the tests run on; see `clusterMajors` for how to name others. */
 export async function postgresUnderTest(): Promise<readonly PostgresBinaries[]> {
@@ -101,19 +98,4 @@ export function logicalSlot(slots: readonly Slot[], name: string): LogicalSlot {
 
 function bigintAsText(_key: string, value: unknown): unknown {
   return typeof value === 'bigint' ? value.toString() : value;
-}
-
-/** For a free slot. The action gives up after 250 ms, which a busy machine can exceed although nobody uses the slot. */
-export async function untilFailoverIsSet(
-  server: LocalServer,
-  slot: Parameters<LocalServer['setFailover']>[0],
-): Promise<void> {
-  const outcome = await eventually(
-    async () => {
-      const [result] = await Promise.allSettled([server.setFailover(slot, never)]);
-      return result.status === 'rejected' && hasState(result.reason, sqlstate.objectInUse) ? null : result;
-    },
-    { what: `the failover option of ${slot.name}` },
-  );
-  if (outcome.status === 'rejected') throw outcome.reason;
 }

@@ -22,6 +22,8 @@ export interface NativeConnections {
 
 /** A slot that becomes free within this time counts as free. */
 const waitForFreeSlotMs = 250;
+/** The limit for a slot that is free already. The command writes the slot to disk, which a busy server can take long to do. */
+const alterFreeSlotMs = 10_000;
 
 /** What the agent does to support PostgreSQL's own slot synchronisation. */
 export function nativeActions({ ask, patient, replicationConnection }: NativeConnections): NativeActions {
@@ -31,12 +33,13 @@ export function nativeActions({ ask, patient, replicationConnection }: NativeCon
       // In the slot's own database, like everything that acquires a logical slot (see `slotActions`).
       const place = await ask(slotDatabase(slot.name), signal);
       const connection = await replicationConnection(signal, place?.database ?? undefined);
+      const isInUse = place?.active === true;
       try {
-        await connection.run(limitTransactions(waitForFreeSlotMs), signal);
+        await connection.run(limitTransactions(isInUse ? waitForFreeSlotMs : alterFreeSlotMs), signal);
         await connection.run(begin(), signal);
         await connection.run(alterReplicationSlot(slot), signal);
       } catch (error) {
-        if (!hasState(error, sqlstate.transactionTimeout)) throw error;
+        if (!isInUse || !hasState(error, sqlstate.transactionTimeout)) throw error;
         throw new ServerError(`set failover of slot ${slot.name}: it is in use`, 'refused', sqlstate.objectInUse);
       } finally {
         await connection.close();
