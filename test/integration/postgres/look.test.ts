@@ -32,6 +32,7 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
     primary = await startPrimary(sandbox, { name: 'one', postgres, settings });
     standby = await startStandby(sandbox, { name: 'two', postgres, upstream: primary });
     cascade = await startStandby(sandbox, { name: 'three', postgres, upstream: standby });
+    await primary.query(`select pg_create_logical_replication_slot('seen', 'test_decoding')`);
   });
   afterAll(async () => {
     await Promise.all(open.map((server) => server.close()));
@@ -114,7 +115,6 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
   });
 
   test('shows a primary with its slots, its clients and what the role may', async () => {
-    await primary.query(`select pg_create_logical_replication_slot('seen', 'test_decoding')`);
     const look = await lookUntil(connect(primary), (seen) => seen.replication.length === 1 && seen);
     expect(look).toMatchObject({
       role: 'primary',
@@ -216,6 +216,7 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
     await eventually(hasFailed, { what: 'the failed check' });
     await rmdir(closed);
     await primary.alterSystem({ dynamic_library_path: null });
+    await expect.poll(() => primary.query('show dynamic_library_path')).toEqual([{ dynamic_library_path: '$libdir' }]);
   });
 
   test('shows what acknowledged commits rest on, as the whole server has it', async () => {
@@ -245,12 +246,14 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
 
   test('finds the snapshot of a restart position as soon as it is written', async () => {
     const server = connect(primary);
-    const before = logicalSlot((await server.look(never)).slots, 'seen').restartLsn;
+    await primary.query(`select pg_create_logical_replication_slot('read', 'test_decoding')`);
+    const before = logicalSlot((await server.look(never)).slots, 'read').restartLsn;
     for (let round = 0; round < 3; round += 1) {
       await primary.query('checkpoint');
-      await primary.query(`select * from pg_logical_slot_get_changes('seen', null, null)`);
+      await primary.query(`select * from pg_logical_slot_get_changes('read', null, null)`);
     }
-    const after = logicalSlot((await server.look(never)).slots, 'seen');
+    const after = logicalSlot((await server.look(never)).slots, 'read');
+    await primary.query(`select pg_drop_replication_slot('read')`);
     expect(after.restartLsn).toBeGreaterThan(before ?? 0n);
     expect(after).toMatchObject({ snapshotOnDisk: true, walOnDisk: true });
   });
@@ -325,8 +328,11 @@ describe.each(await eachPostgres())('a look at PostgreSQL $version', (postgres) 
     expect(logicalSlot(look.slots, 'seen')).toMatchObject({ identity: null, snapshotOnDisk: null, walOnDisk: null });
   });
 
-  // The last one: it promotes.
   test('follows the timeline over a promotion, also where nothing is received', async () => {
+    // These servers end here, so they are not the shared ones.
+    const primary = await startPrimary(sandbox, { name: 'four', postgres });
+    const standby = await startStandby(sandbox, { name: 'five', postgres, upstream: primary });
+    const cascade = await startStandby(sandbox, { name: 'six', postgres, upstream: standby });
     const [first, second, third] = [connect(primary), connect(standby), connect(cascade)];
     await second.look(never);
     await primary.kill();
