@@ -1,7 +1,7 @@
 import type { ServerLook } from '../../domain/server.ts';
 import { type Xid, xidPrecedes } from '../../domain/xid.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { type FollowedSlot, followedSlots, freshLook, isPaused } from '../../turn/select.ts';
+import { type FollowedSlot, followedSlots, freshLook, isPaused, localLogical } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { ownLink } from '../view/chain.ts';
 import { needsFeedback } from '../view/feedback.ts';
@@ -67,7 +67,10 @@ export function needsNewFeedback(view: View, look: ServerLook, { name, report }:
   const protectedFrom = ownLink(view, look)?.catalogXmin ?? null;
   const isOlder = (xmin: Xid | null): boolean =>
     xmin !== null && protectedFrom !== null && xidPrecedes(xmin, protectedFrom);
-  if (!isOlder(report.catalogXmin) || !isConsumerIdle(view, name)) return false;
+  // A copy that PostgreSQL synchronizes cannot be dropped. Any other is replaced by one that needs no more than the primary's slot.
+  const copy = localLogical(look, name);
+  const needed = copy?.synced === true && !copy.temporary ? copy.catalogXmin : report.catalogXmin;
+  if (!isOlder(needed) || !isConsumerIdle(view, name)) return false;
   return look.slots.some((slot) => isOlder(slot.catalogXmin) && !slot.temporary);
 }
 

@@ -96,6 +96,13 @@ describe('a copy that starts too early while its consumer is idle', () => {
   });
 });
 
+test("feedback is renewed for a synchronized copy that is older than the link, although the primary's slot is not", () => {
+  const stuck = (synced: boolean): View =>
+    later(started({ slot: { ...older, synced }, look: { versionNum: 170_005 }, link: 695 }), 10_000);
+  expect(actionsOf(stuck(true), 'set_feedback')).toMatchObject([{ mode: 'off' }]);
+  expect(actionsOf(stuck(false), 'set_feedback')).toEqual([]);
+});
+
 test('a synchronized copy that has passed the published position is not stuck while Consul is down', () => {
   const view = started({
     slot: { confirmedFlushLsn: 0x3800n, synced: true },
