@@ -1,7 +1,9 @@
 import { equal } from '../../base/equal.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { freshLook, isPaused } from '../../turn/select.ts';
+import { freshLook, holdsLeader, isPaused } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { awaitsRemoteLine, isToFollowAnother } from './remote-line.ts';
 
@@ -14,13 +16,23 @@ const usualRetryMs = 5_000;
 export function planFollow(view: View, plan: ServerPlan): readonly Intent[] {
   const look = freshLook(view.local);
   const { upstream } = plan;
-  if (look?.role !== 'standby' || upstream === null) return [];
+  if (look?.role !== 'standby') return [];
+  if (upstream === null) return isToStopStreaming(view, look) ? [act({ kind: 'follow', plan })] : [];
   if (!isToFollowAnother(look, upstream)) return isToReconnect(view) ? [act({ kind: 'reconnect' })] : [];
   if (awaitsRemoteLine(view)) return [hold('follow', { code: 'remote_timeline_unknown' })];
   const { followed } = view.memory.lead;
   if (followed !== null && equal(followed.upstream, upstream) && view.nowMs - followed.atMs < againAfterMs)
     return [hold('follow', { code: 'upstream_overruled', upstream: upstream.member })];
   return [act({ kind: 'follow', plan })];
+}
+
+/** A plan can also lack an upstream because none is known. So the stream ends only where a setting asks for that. */
+function isToStopStreaming(view: View, look: ServerLook): boolean {
+  const leadsFromArchive = holdsLeader(view) && standbyClusterOf(view) !== null;
+  if (!leadsFromArchive && !view.self.tags.nostream) return false;
+  if (look.receiver === null && (look.settings.upstreamHost ?? '') === '') return false;
+  const { followed } = view.memory.lead;
+  return followed?.upstream !== null || view.nowMs - followed.atMs >= againAfterMs;
 }
 
 /**

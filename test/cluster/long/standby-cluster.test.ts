@@ -135,5 +135,12 @@ describe.each(await completePostgres())(
       await patchConfig(east(), { standby_cluster: await placeOf(west()) });
       await untilFollows(east(), ['a', 'b', 'west', 'x', 'y', 'z']);
     });
+
+    test('its leader stops streaming when only a restore_command remains', async () => {
+      await patchConfig(east(), { standby_cluster: { host: null, port: null, restore_command: 'false' } });
+      const { server } = east().member(leaderName(await east().read())!);
+      const state = `select current_setting('primary_conninfo') as conninfo, exists (select from pg_stat_wal_receiver) as streams`;
+      await expect.poll(() => server.query(state), { timeout: timeoutMs }).toEqual([{ conninfo: '', streams: false }]);
+    });
   },
 );

@@ -61,6 +61,24 @@ function leading(keys: Partial<ClusterKeys> = {}, look = {}): View {
   });
 }
 
+describe('a standby that has been streaming', () => {
+  const stops = (view: View) => actionsOf(view, 'follow').some(({ plan }) => plan.upstream === null);
+
+  test('stops when it leads and the remote address is removed', () => {
+    const config = leadConfig({ standbyCluster: { ...remote, host: null, port: null } });
+    expect(stops(leading())).toBe(false);
+    expect(stops({ ...leading(), config })).toBe(true);
+    const settings = { ...aStandbyLook().settings, upstreamHost: null, upstreamPort: null };
+    expect(stops({ ...leading({}, { receiver: null, settings }), config })).toBe(false);
+  });
+
+  test('stops when it gets the tag nostream', () => {
+    const view = managed('beta');
+    expect(stops(view)).toBe(false);
+    expect(stops({ ...view, self: { ...view.self, tags: { ...view.self.tags, nostream: true } } })).toBe(true);
+  });
+});
+
 describe('the leader of a standby cluster', () => {
   test('speaks for it: what it has received, and where its members are', () => {
     const look = { slots: [aPhysicalSlot({ name: 'gamma', restartLsn: 0x4e00n }), aLogicalSlot()] };
