@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LogicalSlot, Slot } from '../../../src/domain/slot.ts';
+import { sqlstate } from '../../../src/postgres/connection/sqlstate.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { type Credentials, defaultTimeouts, type LocalServerSettings } from '../../../src/postgres/settings.ts';
 import { createLocalServer } from '../../../src/slots/postgres/local-server.ts';
