@@ -30,7 +30,7 @@ import type { Roster } from '../../../src/domain/records.ts';
 import { outlookMetrics } from '../../../src/report/metrics/outlook-metrics.ts';
 import { sectionsOf } from '../../../src/report/page/page.ts';
 import { seenOf } from '../../../src/report/page/seen.ts';
-import { aConfig, after, declared, later } from '../../support/situations.ts';
+import { aConfig, after, declared, later, statusKey } from '../../support/situations.ts';
 import {
   aKey,
   aMember,
@@ -67,6 +67,18 @@ const alphaWithUnusedSlot = aMember('alpha', {
 const hung = someKeys({ members: membersOf({ alpha: alphaWithUnusedSlot, beta: aMember('beta') }) });
 const promoted = withGamma({ role: 'primary', timeline: 9, replicationState: null, apiUrl: null });
 const withProblem = withGamma({ apiUrl: null, extras: { ...aMember('gamma').extras!, problems: ['fsync'] } });
+const gibibyteAhead = 0x5000n + 1024n ** 3n;
+const lagging = someKeys({
+  members: membersOf({ alpha: aMember('alpha', { xlogLocation: gibibyteAhead }), beta: aMember('beta') }),
+  status: statusKey({}, { optime: gibibyteAhead }),
+});
+
+test('the health is a warning while a failover would lose much WAL', () => {
+  expect(checkResult(lagging).health).toBe('warning');
+  expect(assess(lagging).concerns).toMatchObject([
+    { member: 'beta', subject: 'lag', found: expect.stringMatching(/would lose the last 1.* of WAL/) as string },
+  ]);
+});
 
 test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   ['nothing is wrong', someKeys(), 'ok', null],

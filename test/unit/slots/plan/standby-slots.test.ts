@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { noTags } from '../../../../src/domain/config.ts';
+import type { SlotDrop } from '../../../../src/domain/slot-drop.ts';
 import { followedSlots } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
@@ -235,6 +236,38 @@ describe('dropping what nobody follows (S4)', () => {
   ];
   test.each(cases)('%s', (_name, view, isDropped) => {
     expect(kindsOf(view).includes('drop_slot')).toBe(isDropped);
+  });
+
+  describe('while the key config is unreadable', () => {
+    const unreadable = { ...consul, keys: { ...keys, config: { ...keys.config!, value: null } } };
+    /** The copy is at 0/3000, and the leader has recorded a drop of its name at `from`. */
+    const withDropAt = (from: bigint | null): View => {
+      const view = left({}, { consul: unreadable });
+      const drop: SlotDrop = {
+        slot: 'orders',
+        type: 'logical',
+        state: 'dropped',
+        incarnation: 1n,
+        from,
+        to: from,
+        why: '',
+      };
+      const entry = { timeline: 1, leader: 'alpha', timestamp: '', slots: [], gaps: [], drops: [drop] };
+      return { ...view, memory: { ...view.memory, lastSlotHistory: [entry] } };
+    };
+
+    test('a copy is dropped if the record of its drop covers its position', () => {
+      expect(kindsOf(withDropAt(0x3000n))).toContain('drop_slot');
+    });
+
+    test.for<[string, View]>([
+      ['no drop is recorded', left({}, { consul: unreadable })],
+      ['the record is of an earlier slot of that name', withDropAt(0x2fffn)],
+      ['the record has no position', withDropAt(null)],
+    ])('a copy is kept if %s', ([, view]) => {
+      expect(kindsOf(view)).not.toContain('drop_slot');
+      expect(holdOf(view, 'slot orders')).toContain('the key config');
+    });
   });
 
   test('a member tagged nofailover drops nothing while Consul does not answer', () => {

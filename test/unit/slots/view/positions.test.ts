@@ -104,6 +104,13 @@ describe('a promotion by slotkeeper', () => {
     expect(beyondAtPromotion(told)).toBe(0x9000n);
   });
 
+  test('passes the published ceiling if the one that the leader reported without Consul is lower', () => {
+    const view = elected(0xa000n, { receivedLsn: 0x5100n });
+    const failsafe = { ...view.memory.lead.failsafe, ceiling: 0x9000n };
+    const reported = { ...view, memory: { ...view.memory, lead: { ...view.memory.lead, failsafe } } };
+    expect(beyondAtPromotion(reported)).toBe(0xa000n);
+  });
+
   test('does not try what would keep it closed for minutes', () => {
     expect(beyondAtPromotion(elected(0x5000n + 5_000n * mebibyte))).toBeNull();
   });

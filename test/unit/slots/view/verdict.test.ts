@@ -76,6 +76,14 @@ describe('the verdict on a standby (S2): ready only when all of it is known', ()
       /not on this standby yet: it did not work/,
     ],
     ['ahead of its consumer', local({ confirmedFlushLsn: 0x3001n }), 'ahead', /0\/3001/],
+    [
+      'past what the standby has replayed',
+      withLook('beta', { replayedLsn: 0x2fffn }),
+      'not_ready',
+      /at 0\/3000, while this standby has replayed only to 0\/2FFF/,
+    ],
+    ['exactly at what the standby has replayed', withLook('beta', { replayedLsn: 0x3000n }), 'ready', null],
+    ['the replay position is unknown', withLook('beta', { replayedLsn: null }), 'not_ready', /has replayed only/],
     ['another plugin', local({ plugin: 'wal2json' }), 'not_ready', /a different slot has the same name/],
     [
       'another one that only a restart can replace',
@@ -351,6 +359,15 @@ describe('a cascade', () => {
   test('is not ready when a link further up protects less', () => {
     const view = after(start, [look, keys(200, 200), keys(210, 200, { catalogXmin: null })]);
     expect(verdictOf(view)?.kind).toBe('not_ready');
+  });
+
+  test('is not ready once its upstream has hot_standby_feedback off, although the slots still show a catalog_xmin', () => {
+    const upstream = { ...beta(), extras: { ...beta().extras!, hotStandbyFeedback: false } };
+    const members = new Map([...someKeys().members, ['beta', aKey(upstream, { modifyIndex: 210, session: 's' })]]);
+    const withoutFeedback = someKeys({ members, status: statusKey({ membersIndex: 210 }) });
+    const view = after(start, [look, keys(200, 200)]);
+    expect(verdictOf(view)?.kind).toBe('ready');
+    expect(verdictOf(after(view, [{ kind: 'keys', keys: withoutFeedback }]))?.kind).toBe('not_ready');
   });
 });
 
