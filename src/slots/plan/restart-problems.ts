@@ -8,13 +8,13 @@ import { configOf, findSlot, type FollowedSlot } from '../../turn/select.ts';
 import { siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 import { consumersOwnSlots } from '../view/cluster-slots.ts';
+import { needsReplacement } from '../view/copy-state.ts';
 import { excludedBecause } from '../view/exclusion.ts';
 import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../view/method.ts';
 import { isStalled, mayNeedRepair } from '../view/stalled.ts';
 import { templateFor } from '../view/templates.ts';
 import { needsNewFeedback } from './feedback.ts';
 import { stuckNativeSlots } from './native-copies.ts';
-import { needsReplacement } from './standby-slots.ts';
 
 /** What an operator is told about an agent that cannot restart its server. */
 export const withoutRestarts = {
