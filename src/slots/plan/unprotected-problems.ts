@@ -5,14 +5,14 @@ import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { mostSlots } from '../../domain/slot-limit.ts';
 import type { View } from '../../turn/view.ts';
-import { protectionOf, slotsOverLimit, unprotectedSlots } from '../view/unprotected.ts';
+import { howToDeclare, slotsOverLimit, unprotectedSlots } from '../view/unprotected.ts';
 
 /** Many consumers create their slot themselves, so no configuration tells the standbys to follow it. */
 export function unprotectedProblems(view: View, look: ServerLook): readonly Problem[] {
   const tooMany = limitProblems(view, look);
   if (tooMany.length > 0) return tooMany;
   return unprotectedSlots(view, look).map((slot) => {
-    const { command, restarts } = protectionOf(view, look, slot);
+    const { command, restarts } = howToDeclare(view, look, slot);
     return {
       code: 'slot_unprotected',
       subject: slot.name,

@@ -84,14 +84,14 @@ export const slotsOverLimit = onceForEachPair(({ config, memory }: View, look: S
 });
 
 /** How an operator gets a slot protected. */
-export interface Protection {
+export interface DeclareCommand {
   readonly command: string;
   /** Whether the standbys restart to get the slot. */
   readonly restarts: boolean;
 }
 
 /** The command that declares the slot, with whatever else this version and configuration need to copy it. */
-export function protectionOf(view: View, look: ServerLook, slot: LogicalSlot): Protection {
+export function howToDeclare(view: View, look: ServerLook, slot: LogicalSlot): DeclareCommand {
   const { config } = view;
   // Nothing can be declared until the configuration is repaired.
   if (config === null) return { command: 'slotkeeper edit-config', restarts: false };

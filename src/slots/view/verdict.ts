@@ -38,7 +38,7 @@ import { wantedPhysicalSlots } from './physical-slots.ts';
 import { awaitedPublications } from './publications.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 import { templateFor } from './templates.ts';
-import { excludedBy, protectionOf, unfollowedSlots } from './unprotected.ts';
+import { excludedBy, howToDeclare, unfollowedSlots } from './unprotected.ts';
 
 /**
  * The verdict on every followed, declared or left-over slot of this member (S2), sorted by name. Empty while the server does not
@@ -98,7 +98,7 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   for (const slot of unfollowedSlots(view, look)) {
     // A lost slot that its consumer has created again has a verdict until the loss leaves `status`.
     if (names.has(slot.name)) continue;
-    const [by, { command }] = [excludedBy(view.config, slot), protectionOf(view, look, slot)];
+    const [by, { command }] = [excludedBy(view.config, slot), howToDeclare(view, look, slot)];
     const reason: Reason = by === null ? { code: 'unprotected', command } : { code: 'excluded', by, command };
     const verdict: Verdict = { kind: 'unprotected', reason };
     verdicts.push({ slot: slot.name, type: 'logical', verdict, position: slot.confirmedFlushLsn });

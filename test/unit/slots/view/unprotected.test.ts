@@ -8,7 +8,7 @@ import type { ServerLook } from '../../../../src/domain/server.ts';
 import { isExcluded, type LogicalSlot } from '../../../../src/domain/slot.ts';
 import { wantedStatus } from '../../../../src/slots/plan/status.ts';
 import { unprotectedProblems } from '../../../../src/slots/plan/unprotected-problems.ts';
-import { protectionOf } from '../../../../src/slots/view/unprotected.ts';
+import { howToDeclare } from '../../../../src/slots/view/unprotected.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aConfig, declared, withLook } from '../../../support/situations.ts';
 import { aLogicalSlot } from '../../../support/turns.ts';
@@ -115,7 +115,7 @@ test.each<[string, number, DynamicConfig, Partial<LogicalSlot>, string, boolean,
   ['beside Patroni, by file', 18, beside(aConfig({}, { method: 'file_copy' })), {}, 'failover_slots.slots', true, true],
 ])('the command that protects a slot %s, on PostgreSQL %i', (_name, major, config, slot, section, allows, restarts) => {
   const view = told({ config }, { versionNum: major * 10_000 });
-  const protection = protectionOf(view, view.local.look!, { ...own, ...slot });
+  const protection = howToDeclare(view, view.local.look!, { ...own, ...slot });
   expect(protection.command).toContain(`--set '${section}.debezium=`);
   expect(protection.command.endsWith(' --set failover_slots.restart=allow')).toBe(allows);
   expect(protection.restarts).toBe(restarts);
