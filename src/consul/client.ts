@@ -42,6 +42,8 @@ export interface ConsulClient extends ConsulPort {
   localServices(signal: AbortSignal): Promise<readonly LocalService[]>;
   /** The names of the catalog's nodes, as far as the token may read them. */
   nodeNames(signal: AbortSignal): Promise<readonly string[]>;
+  /** The IDs of a service's instances in the catalog; null = Consul reports that it has omitted some. Versions before 1.11 do not report that. */
+  instanceIds(service: string, signal: AbortSignal): Promise<readonly string[] | null>;
   hasSessions(node: string, signal: AbortSignal): Promise<boolean>;
   /** Also ends the node's sessions. */
   deregisterNode(name: string, signal: AbortSignal): Promise<void>;
@@ -208,6 +210,14 @@ export function createConsulClient(
       );
       const [, nodes] = answer as wire.Answer;
       return ((nodes ?? []) as readonly { readonly Node: string }[]).map(({ Node }) => Node);
+    },
+
+    async instanceIds(service, signal) {
+      const answer: unknown = await send("list the service's instances", timeoutMs, signal, (common) =>
+        client.health.service({ ...common, service }),
+      );
+      const [response] = answer as wire.Answer;
+      return isFiltered(response) ? null : wire.instanceIds(answer as wire.Answer);
     },
 
     async hasSessions(node, signal) {

@@ -59,10 +59,15 @@ export function readerPolicy({ namespace, scope }: PolicyScope): string {
 
 type Access = 'read' | 'write';
 
+/** The names that a service can have in a cluster, depending on the release that set it up. */
+export function spellingsOf(service: string): readonly string[] {
+  return [...new Set([serviceName(service), formerServiceName(service), service])];
+}
+
 function serviceSections(scope: string, access: Access): readonly string[] {
-  // A cluster can have any of these spellings, and renaming a service requires access to both names.
+  // Renaming a service requires access to both names.
   const rules = (service: string): readonly string[] =>
-    [...new Set([serviceName(service), formerServiceName(service), service])]
+    spellingsOf(service)
       .filter((name) => name !== '')
       .map((name) => rule('service', name, access));
   return [

@@ -57,6 +57,10 @@ interface HealthItem {
   readonly Checks: readonly { readonly CheckID: string; readonly Status: string }[];
 }
 
+export function instanceIds([, data]: Answer): readonly string[] {
+  return (data as readonly HealthItem[]).map(({ Service }) => Service.ID);
+}
+
 /** A member that has moved leaves an instance with the same ID on its former node. */
 export function failedInstances([response, data]: Answer): FailedInstances {
   const hasFailed = ({ Checks }: HealthItem): boolean =>

@@ -5,8 +5,9 @@ import type { AccessOptions } from '../../config/cluster-access.ts';
 import { decodeDynamicConfig } from '../../config/dynamic.ts';
 import { decodeKeys } from '../../consul/codec.ts';
 import { scopeKeys } from '../../consul/keys.ts';
-import { sessionNodeNames, sessionNodePrefix } from '../../consul/policy.ts';
+import { sessionNodeNames, sessionNodePrefix, spellingsOf } from '../../consul/policy.ts';
 import { type ClusterKeys, hasPatroni, leaderName } from '../../domain/cluster.ts';
+import { serviceName } from '../../domain/service.ts';
 import { type ClusterReading, noKeysText, withCluster } from '../cluster.ts';
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { summarize } from '../status/cluster-summary.ts';
@@ -52,8 +53,6 @@ export function remove(
     const members = [...new Set([...(own.keys.roster?.value?.keys() ?? []), ...own.keys.members.keys()])].sort();
     // Running agents need their nodes and checks.
     const checks = livingIn(now).length > 0 ? [] : await removeFromCatalog(reading, members, terminal);
-    if (checks.length > 0)
-      terminal.out('The agent that was stopped last has left a critical check on its host. To remove it:');
     const mode = own.isBesidePatroni ? 'beside' : own.keys.terms === null ? 'observe' : 'manage';
     for (const line of [...checks, ...leavingSteps(mode)]) terminal.out(line);
     const led = own.keys.terms?.value?.at(-1)?.leader;
@@ -142,17 +141,21 @@ async function answersFrom(terminal: Terminal): Promise<NonNullable<Terminal['as
 
 /**
  * Removes the session nodes of a cluster without agents, and its checks. Only the Consul agent that has a check can remove it, so
- * the result has a command for each member whose check may be on another host.
+ * the result has the instructions for those on other hosts.
  */
 async function removeFromCatalog(
-  { access: { scope }, consul }: ClusterReading,
+  reading: ClusterReading,
   members: readonly string[],
   { err, stop }: Pick<Terminal, 'err' | 'stop'>,
 ): Promise<readonly string[]> {
+  const { consul } = reading;
+  const { scope } = reading.access;
   const checks = new Map(members.map((name) => [`${scope}-slots/${name}`, name]));
   const former = members.map((name) => sessionNodeNames(scope, name).formerName);
+  let registered: readonly string[] | null = null;
   try {
-    for (const node of await consul.nodeNames(stop)) {
+    const nodes = await consul.nodeNames(stop);
+    for (const node of nodes) {
       // A former name can also be that of another scope's member, whose agent would lose its session.
       const isOurs =
         node.startsWith(sessionNodePrefix(scope)) || (former.includes(node) && !(await consul.hasSessions(node, stop)));
@@ -163,8 +166,44 @@ async function removeFromCatalog(
       await consul.deregisterService(id, stop);
       checks.delete(id);
     }
+    // An agent's token may not read the hosts' nodes, and Consul then omits their services.
+    const seesHosts = nodes.some((node) => !node.startsWith(sessionNodePrefix(scope)) && !former.includes(node));
+    if (seesHosts) registered = await registeredChecks(reading, stop);
   } catch (error) {
     err(`slotkeeper: warning: nodes or checks may remain in Consul's catalog: ${describeError(error)}`);
   }
-  return [...checks].map(([id, name]) => `${shell`consul services deregister -id ${id}`.text}  # on ${name}`);
+  return registered === null ? possibleChecksText(scope, checks) : leftChecksText(checks, registered);
+}
+
+/** The IDs under which `<scope>-slots` is in the catalog; null = the token cannot see all of them. */
+async function registeredChecks(
+  { access, consul }: ClusterReading,
+  signal: AbortSignal,
+): Promise<readonly string[] | null> {
+  const registered: string[] = [];
+  for (const service of spellingsOf(`${access.scope}-slots`)) {
+    const ids = await consul.instanceIds(service, signal);
+    if (ids === null) return null;
+    registered.push(...ids);
+  }
+  return registered;
+}
+
+/** `checks`: the member for each service ID. An agent that stops gracefully removes its own, unless it is the last. */
+function leftChecksText(checks: ReadonlyMap<string, string>, registered: readonly string[]): readonly string[] {
+  const left = [...checks].filter(([id]) => registered.includes(id));
+  if (left.length === 0) return [];
+  const commands = left.map(([id, name]) => `${shell`consul services deregister -id ${id}`.text}  # on ${name}`);
+  return ['A critical check remains on another host. To remove it:', ...commands];
+}
+
+/** Consul refuses to deregister a service that it does not have, so each command first registers it. */
+function possibleChecksText(scope: string, checks: ReadonlyMap<string, string>): readonly string[] {
+  if (checks.size === 0) return [];
+  const service = serviceName(`${scope}-slots`);
+  const commands = [...checks].map(([id, name]) => {
+    const command = shell`consul services register -name ${service} -id ${id} && consul services deregister -id ${id}`;
+    return `${command.text}  # on ${name}`;
+  });
+  return ['A critical check may remain on another host, which this token cannot see. To remove it:', ...commands];
 }
