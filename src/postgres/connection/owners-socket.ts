@@ -1,13 +1,15 @@
 import { statSync } from 'node:fs';
-import { Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 import { socketFile } from './local-sockets.ts';
+import { OwnersConnector } from './owners-connector.ts';
 import type { Address } from '../settings.ts';
 
 /** The uid of the server's user, if the agent runs as root and connects through the server's Unix socket; else null. */
 export function ownerForRoot({ host, port }: Address): number | null {
   if (!host.startsWith('/') || process.geteuid?.() !== 0) return null;
   try {
-    // Not in the thread pool, which a hung disk may occupy. The connection looks up the same path on this thread anyway.
+    // Not in the thread pool, which a hung disk may occupy.
     const { uid } = statSync(socketFile({ folder: host, port }));
     return uid === 0 ? null : uid;
   } catch {
@@ -16,47 +18,87 @@ export function ownerForRoot({ host, port }: Address): number | null {
   }
 }
 
-const checkEveryMs = 2;
-/** File operations that outlast this many checks are not waited for, because a hung disk must not prevent a connection. */
-const maxChecks = 100;
+const connectors = new Map<number, OwnersConnector>();
+
+function connectorFor(uid: number): OwnersConnector {
+  const connector = connectors.get(uid) ?? new OwnersConnector(uid);
+  connectors.set(uid, connector);
+  return connector;
+}
+
+type Done = (error?: Error | null) => void;
 
 /**
  * A Unix socket that root opens as another user. With `peer` authentication, the default of most packages, PostgreSQL
- * accepts its own user and not root. The kernel records the user during the call of `connect`, so the effective uid is
- * changed only for that call. The change also applies to the thread pool, so the call waits until no file operation is under way
- * there. An agent that runs as a service has the server's user anyway.
+ * accepts its own user and not root. `pg` needs its stream before the socket exists, so this one stands in for it.
  */
-export class OwnersSocket extends Socket {
+export class OwnersSocket extends Duplex {
   readonly #uid: number;
+  readonly #closed = new AbortController();
+  #socket: Socket | null = null;
 
   constructor(uid: number) {
-    super();
+    super({ allowHalfOpen: false });
     this.#uid = uid;
   }
 
-  /** `pg` calls `connect(path)`. */
-  override connect(...[path]: readonly unknown[]): this {
-    const attempt = (checksLeft: number): void => {
-      if (this.destroyed) return;
-      if (checksLeft > 0 && isWorkingOnFiles()) setTimeout(attempt, checkEveryMs, checksLeft - 1);
-      else this.#connectAsOwner(String(path));
-    };
-    attempt(maxChecks);
+  connect(path: string): this {
+    connectorFor(this.#uid)
+      .open(path, this.#closed.signal)
+      .then(
+        (socket) => this.#adopt(socket),
+        (error: unknown) => this.destroy(error as Error),
+      );
     return this;
   }
 
-  #connectAsOwner(path: string): void {
-    try {
-      process.seteuid?.(this.#uid);
-      super.connect(path);
-    } catch (error) {
-      this.destroy(error as Error);
-    } finally {
-      process.seteuid?.(0);
-    }
+  /** `pg` sets this option of TCP on every stream. */
+  setNoDelay(): this {
+    return this;
   }
-}
 
-function isWorkingOnFiles(): boolean {
-  return process.getActiveResourcesInfo().some((kind) => kind.startsWith('FSReq'));
+  /** Likewise. */
+  setKeepAlive(): this {
+    return this;
+  }
+
+  override _read(): void {
+    this.#socket?.resume();
+  }
+
+  override _write(chunk: Buffer, _: BufferEncoding, done: Done): void {
+    if (this.#socket === null) done(new Error('the socket is not connected'));
+    else this.#socket.write(chunk, done);
+  }
+
+  /** `pg` corks the messages of a statement, so that they are sent at once. */
+  override _writev(chunks: readonly { readonly chunk: Buffer }[], done: Done): void {
+    this._write(Buffer.concat(chunks.map(({ chunk }) => chunk)), 'binary', done);
+  }
+
+  override _final(done: Done): void {
+    if (this.#socket === null) this.destroy();
+    else this.#socket.end();
+    done();
+  }
+
+  override _destroy(error: Error | null, done: Done): void {
+    this.#closed.abort();
+    this.#socket?.destroy();
+    done(error);
+  }
+
+  #adopt(socket: Socket): void {
+    if (this.destroyed) {
+      socket.destroy();
+      return;
+    }
+    this.#socket = socket;
+    socket.on('data', (chunk: Buffer) => {
+      if (!this.push(chunk)) socket.pause();
+    });
+    socket.on('end', () => this.push(null));
+    socket.on('error', (error) => this.destroy(error));
+    this.emit('connect');
+  }
 }

@@ -1,59 +1,74 @@
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs';
-import { open } from 'node:fs/promises';
-import { createServer } from 'node:net';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import process from 'node:process';
+import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { OwnersSocket } from '../../../src/postgres/connection/owners-socket.ts';
+import { childrenOf, commandLineOf, signalProcess, untilGone } from '../../sandbox/system.ts';
 
-/** A connection that begins while a file operation waits in the thread pool, until `finishWork` is called. */
-async function connectDuringWork() {
+/** Only root can take another uid. test/integration/cli/init.test.ts logs in by `peer`. */
+const uid = process.geteuid?.() === 0 ? 65_534 : (process.geteuid?.() ?? 0);
+
+async function listening(onConnection: (socket: Socket) => void): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'owners-socket-'));
-  const [path, pipe] = [join(folder, 'socket'), join(folder, 'pipe')];
-  const server = createServer().listen(path);
+  chmodSync(folder, 0o755);
+  const path = join(folder, 'socket');
+  const server = createServer(onConnection).listen({ path, writableAll: true });
   await once(server, 'listening');
-  execFileSync('mkfifo', [pipe]);
-  const opening = open(pipe, 'r');
-  const finishWork = async () => {
-    const writer = openSync(pipe, 'r+');
-    await (await opening).close();
-    closeSync(writer);
-  };
-  const seteuid = vi.spyOn(process, 'seteuid').mockImplementation(() => undefined);
-  vi.useFakeTimers({ toFake: ['setTimeout'] });
-  const socket = new OwnersSocket(26).connect(path);
-  onTestFinished(async () => {
-    vi.useRealTimers();
-    await finishWork();
-    socket.destroy();
+  onTestFinished(() => {
     server.close();
     rmSync(folder, { recursive: true });
   });
-  return { socket, seteuid, finishWork };
+  return path;
 }
 
-test('the uid is changed only after a file operation has ended, and is then restored', async () => {
-  const { socket, seteuid, finishWork } = await connectDuringWork();
-  vi.advanceTimersByTime(100);
-  expect(seteuid).not.toHaveBeenCalled();
-  await finishWork();
-  vi.runAllTimers();
+async function echoed(path: string, data: Buffer): Promise<Buffer> {
+  const socket = new OwnersSocket(uid).connect(path);
   await once(socket, 'connect');
-  expect(seteuid.mock.calls).toEqual([[26], [0]]);
+  socket.end(data);
+  return buffer(socket);
+}
+
+test('connections carry their own data, and the uid of this process never changes', async () => {
+  const seteuid = vi.spyOn(process, 'seteuid');
+  const path = await listening((socket) => socket.pipe(socket));
+  const sent = [1, 2, 3, 4].map((value) => Buffer.alloc(1_000_000, value));
+  const received = await Promise.all(sent.map((data) => echoed(path, data)));
+  expect(received.map((data, at) => data.equals(sent[at]!))).toEqual([true, true, true, true]);
+  expect(seteuid).not.toHaveBeenCalled();
 });
 
-test('a file operation that hangs does not prevent the connection', async () => {
-  const { socket } = await connectDuringWork();
-  vi.runAllTimers();
-  await once(socket, 'connect');
-  expect(socket.readyState).toBe('open');
+test('what a server says before it closes the connection at once arrives', async () => {
+  const path = await listening((socket) => socket.end('could not fork'));
+  expect(String(await buffer(new OwnersSocket(uid).connect(path)))).toBe('could not fork');
 });
 
-test('a connection that is given up during the wait is not made', async () => {
-  const { socket, seteuid } = await connectDuringWork();
-  socket.destroy();
-  vi.runAllTimers();
-  expect(seteuid).not.toHaveBeenCalled();
+test('a failed connection has the code of the failure', async () => {
+  const path = await listening(() => undefined);
+  await expect(once(new OwnersSocket(uid).connect(`${path}.missing`), 'connect')).rejects.toMatchObject({
+    code: 'ENOENT',
+  });
+});
+
+test('a connection that was given up is closed', async () => {
+  const closed = vi.fn();
+  const path = await listening((socket) => socket.resume().on('close', closed));
+  new OwnersSocket(uid).connect(path).destroy();
+  await expect.poll(() => closed.mock.calls.length, { timeout: 10_000 }).toBe(1);
+});
+
+test('a child process that was killed is replaced', async () => {
+  const path = await listening((socket) => socket.pipe(socket));
+  await echoed(path, Buffer.from('first'));
+  const connectors: number[] = [];
+  for (const pid of await childrenOf(process.pid))
+    if ((await commandLineOf(pid)).startsWith('slotkeeper connector')) connectors.push(pid);
+  expect(connectors).toHaveLength(1);
+  signalProcess(connectors[0]!, 'SIGKILL');
+  await expect(echoed(path, Buffer.from('lost'))).rejects.toThrow(`the process that connects as uid ${uid}`);
+  expect(await untilGone(connectors, 10_000)).toBe(true);
+  expect(String(await echoed(path, Buffer.from('second')))).toBe('second');
 });
