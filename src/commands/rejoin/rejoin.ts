@@ -27,6 +27,7 @@ import { chooseStep, type Step } from './choose-step.ts';
 import { localData, refuseLocalPrimary } from './postgres/local-data.ts';
 import { findPrimary, type Primary } from './postgres/primary.ts';
 import { installSlots, type Replacement, rewind, takeBaseBackup } from './postgres/replace-data.ts';
+import { expectRewindGrants } from './postgres/rewind-grants.ts';
 import { chooseStream, reserveSlot, type Stream } from './postgres/stream.ts';
 import { untilStreaming } from './postgres/until-streaming.ts';
 import { discardedText, stepText } from './rejoin-words.ts';
@@ -62,6 +63,7 @@ async function rejoinOn(host: Host, options: RejoinOptions, terminal: Terminal):
     const own = step.discarded === null ? '' : ` It has ${discardedText(step.discarded)}.`;
     throw new Error(`${name} needs a new base backup: ${step.why}.${own} Run slotkeeper rejoin --rebuild`);
   }
+  if (step.kind === 'rewind') await expectRewindGrants(host, primary);
   const replacesData = step.kind === 'base_backup' && step.replacesData;
   const isKeptAside = replacesData && (await expectRemovable(work));
   say(stepText(step, name, primary.name, isKeptAside));

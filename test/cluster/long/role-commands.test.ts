@@ -1,10 +1,13 @@
 // `demote` and `rejoin` when they are repeated, killed, or meet a state that the timelines do not show.
 
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { emptyFolder } from '../../sandbox/base-backup.ts';
 import { timeoutMs, untilLeads, untilReady } from '../../support/cluster-state.ts';
 import { clusterForTest, oneStandby, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { majorsOr } from '../../support/majors.ts';
+import { editFile } from '../../support/member-file.ts';
 import {
   type Application,
   applicationSlots,
@@ -178,3 +181,29 @@ test(
     expect(await gamma.server.query(`select from pg_class where relname = 'stray'`)).toEqual([]);
   },
 );
+
+test('a role without the grants for pg_rewind is refused before any change', { timeout: 3 * timeoutMs }, async () => {
+  const cluster = await clusterForTest({ members: oneStandby, major: 15 });
+  const [alpha, beta] = [cluster.member('alpha'), cluster.member('beta')];
+  await alpha.server.query(`create role "an agent" login replication in role pg_monitor, pg_checkpoint;
+    grant execute on function pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to "an agent"`);
+  await cluster.startAgents();
+  await untilLeads(cluster, 'alpha');
+  await beta.server.untilReplayed(alpha.server);
+  await beta.server.stop();
+  await alpha.server.query('create table stray ()');
+  await alpha.server.kill();
+  await beta.server.start();
+  await beta.server.promote();
+  await untilLeads(cluster, 'beta');
+  await editFile(alpha, ({ postgresql }) => {
+    postgresql.authentication['superuser'] = { username: 'an agent' };
+  });
+  const control = (): Promise<Buffer> => readFile(join(alpha.server.dataDir, 'global', 'pg_control'));
+  const before = await control();
+  const { code, output } = await runCommand(alpha, ['rejoin', '--force']);
+  expect([code, output]).toEqual([1, expect.stringContaining('lacks privileges for pg_rewind')]);
+  expect(await control()).toEqual(before);
+  await beta.server.query(/GRANT [^;]*;/.exec(output)![0]);
+  expect(await slotkeeper(alpha, 'rejoin', '--force')).toMatch(/with 1 commit.*streams from beta/s);
+});
