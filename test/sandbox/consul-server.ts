@@ -339,7 +339,7 @@ function commonConfig(consul: ConsulBinary, name: string, home: string, ports: P
   };
 }
 
-function aclConfig(consul: ConsulBinary, token: string, server: boolean): ConsulConfig {
+export function aclConfig(consul: ConsulBinary, token: string, server: boolean): ConsulConfig {
   const management = isAtLeast(consul, 1, 11) ? 'initial_management' : 'master';
   return {
     enabled: true,

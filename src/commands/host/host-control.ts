@@ -12,7 +12,12 @@ import { serverControl } from '../../postgres/control/control.ts';
 import { debianClusterIn } from '../../postgres/control/debian-cluster.ts';
 import type { ManagedContext } from '../../postgres/control/managed-context.ts';
 import { pause } from '../../postgres/control/pause.ts';
-import { restartingUnitOf, unitOf, untilUnitHasEnded } from '../../postgres/control/server-unit.ts';
+import {
+  restartingUnitOf,
+  unitOf,
+  untilUnitHasEnded,
+  untilUnitHasStarted,
+} from '../../postgres/control/server-unit.ts';
 import { type StartEnvironment, startEnvironmentOf } from '../../postgres/control/start-environment.ts';
 import { postmasterPid, runningPostmaster } from '../../postgres/files/data-directory.ts';
 import { lastStartOn } from '../../postgres/files/last-start.ts';
@@ -87,10 +92,13 @@ export async function stopOnHost(
 ): Promise<void> {
   const { directory } = work.place;
   const { clock } = work.settings;
+  const serversUnit = await unitOf(directory.root);
+  // systemd stops a unit that is still starting by SIGTERM, not by its stop command. That is a smart shutdown, which may never end.
+  if (serversUnit !== null) await untilUnitHasStarted(serversUnit, clock);
   const postmaster = await runningPostmaster(directory);
   if (postmaster === null) return stopOrphans(directory, clock);
   signal.throwIfAborted();
-  const unit = control.kind === 'commands' ? null : await unitOf(directory.root);
+  const unit = control.kind === 'commands' ? null : serversUnit;
   let failure: string | null = null;
   if (control.kind === 'commands') {
     // The command waits for the shutdown, which may need supervision meanwhile.

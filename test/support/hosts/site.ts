@@ -3,7 +3,8 @@ import type { ClusterSummary } from '../../../src/commands/status/cluster-summar
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../eventually.ts';
 import { bootHosts, type Host, patiently, thisMachine } from './hosts.ts';
-import { startConsulOn, startReplication } from './replication.ts';
+import { installPostgres } from './postgres.ts';
+import { managementToken, startConsulOn, startReplication } from './replication.ts';
 
 /** Booted hosts with Debian's cluster 15/main and plain replication from the first. The Consul server has a host of its own. */
 export interface Site {
@@ -16,6 +17,16 @@ export const startConf = '/etc/postgresql/15/main/start.conf';
 
 /** One site for the tests of a file. Its table `orders` is published, and root may log in by the socket. */
 export function useSite(...names: readonly string[]): () => Site {
+  return useSiteWith({ major: 15, acl: 'none' }, ...names);
+}
+
+export interface SiteOptions {
+  readonly major: number;
+  /** `deny`: Consul allows nothing without a token. */
+  readonly acl: 'none' | 'deny';
+}
+
+export function useSiteWith({ major, acl }: SiteOptions, ...names: readonly string[]): () => Site {
   let sandbox: Sandbox;
   let site: Site;
   beforeAll(async () => {
@@ -24,14 +35,19 @@ export function useSite(...names: readonly string[]): () => Site {
     const [, primary, ...standbys] = hosts;
     if (primary === undefined) throw new Error('a site needs a member');
     site = { sandbox, members: [primary, ...standbys] };
-    await startConsulOn(hosts);
-    for (const { set } of site.members)
-      await set('pg_createcluster 15 main -o ssl=off -- --no-sync && systemctl daemon-reload');
-    await startReplication(site.members);
+    await startConsulOn(hosts, acl);
+    for (const host of site.members) {
+      await installPostgres(host, major);
+      await host.set(`pg_createcluster ${major} main -o ssl=off -- --no-sync && systemctl daemon-reload`);
+    }
+    await startReplication(site.members, major);
     await sql(primary, 'create role root superuser login; create table orders (id int primary key)');
     await sql(primary, 'alter publication orders add table orders');
     for (const { name, set } of site.members)
-      await eventually(() => set('consul kv put ready yes'), { what: `Consul on ${name}`, ...patiently });
+      await eventually(() => set(`consul kv put ${acl === 'deny' ? `-token=${managementToken} ` : ''}ready yes`), {
+        what: `Consul on ${name}`,
+        ...patiently,
+      });
   });
   beforeEach(() =>
     onTestFailed(async () => {
@@ -58,7 +74,9 @@ export async function declareOrders({ set }: Host, also = ''): Promise<void> {
 }
 
 export async function sql({ set }: Host, statement: string): Promise<string> {
-  return (await set('cd / && runuser -u postgres -- psql -qAt --set=ON_ERROR_STOP=1 shop', statement)).trim();
+  return (
+    await set('cd / && runuser -u postgres -- psql --host=/run/postgresql -qAt --set=ON_ERROR_STOP=1 shop', statement)
+  ).trim();
 }
 
 export async function propertyOf({ set }: Host, unit: string, property: string): Promise<string> {
@@ -69,8 +87,8 @@ export function agentPid(host: Host): Promise<string> {
   return propertyOf(host, 'slotkeeper', 'MainPID');
 }
 
-export async function postmasterPid({ set }: Host): Promise<string> {
-  return (await set('head -1 /var/lib/postgresql/15/main/postmaster.pid')).trim();
+export async function postmasterPid({ set }: Host, major = 15): Promise<string> {
+  return (await set(`head -1 /var/lib/postgresql/${major}/main/postmaster.pid`)).trim();
 }
 
 /** Waits until another agent than `former` has started, and has reported its first view of the cluster. */
