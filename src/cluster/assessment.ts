@@ -23,11 +23,16 @@ export interface Assessment {
 }
 
 export const assess = onceForEach((keys: ClusterKeys): Assessment => {
-  const [concerns, outlook] = [concernsIn(keys), outlookOf(keys)];
-  const isCritical = concerns.some((concern) => concern.isCritical === true);
-  const health = isBlind(outlook) ? 'unknown' : isCritical ? 'critical' : concerns.length > 0 ? 'warning' : 'ok';
-  return { health, outlook, concerns, missing: missingMembersIn(keys) };
+  const concerns = concernsIn(keys);
+  const outlook = outlookOf(keys);
+  return { health: healthOf(outlook, concerns), outlook, concerns, missing: missingMembersIn(keys) };
 });
+
+function healthOf(outlook: Outlook, concerns: readonly Concern[]): ClusterHealth {
+  if (isBlind(outlook)) return 'unknown';
+  if (concerns.some((concern) => concern.isCritical === true)) return 'critical';
+  return concerns.length > 0 ? 'warning' : 'ok';
+}
 
 /** The concerns for a report that has the sentence on the next failover. */
 export function concernsBesideOutlook({ concerns }: Assessment): readonly Concern[] {

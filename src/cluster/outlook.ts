@@ -258,8 +258,17 @@ function nobody(keys: ClusterKeys | null, reason: Reason | null): Outlook {
     split: keys === null ? null : splitIn(keys),
     isWritable: keys === null || !promotesItself(keys) || leaderName(keys) !== null || primariesIn(keys).length > 0,
     promotes: keys !== null && promotesItself(keys) ? 'slotkeeper' : 'others',
-    ...{ writing: null, successor: null, orElse: [], reason, takesOverMs: null, afterHostLossMs: null, lacks: null },
-    ...{ unreadySlots: null, slots: [], slotsUnknown: null, standbys: [] },
+    writing: null,
+    successor: null,
+    orElse: [],
+    reason,
+    takesOverMs: null,
+    afterHostLossMs: null,
+    lacks: null,
+    unreadySlots: null,
+    slots: [],
+    slotsUnknown: null,
+    standbys: [],
   };
 }
 

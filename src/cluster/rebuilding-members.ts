@@ -21,7 +21,8 @@ export function progressInCluster(keys: ClusterKeys): readonly MemberProgress[] 
     const progress = value?.extras?.progress;
     return session === null || progress === undefined ? [] : [{ ...progress, member }];
   });
-  const [leader, upgrade] = [leaderName(keys), keys.upgradeProgress];
+  const leader = leaderName(keys);
+  const upgrade = keys.upgradeProgress;
   const isUpgrading = leader !== null && upgrade?.value != null && upgrade.session === keys.leader?.session;
   const all = isUpgrading ? [...ofAgents, { ...upgrade.value, member: leader }] : ofAgents;
   return all.sort((a, b) => (a.member < b.member ? -1 : 1));

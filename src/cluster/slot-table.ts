@@ -1,6 +1,7 @@
 // The verdict on each slot on each member. Every report reads it from here, so that no two of them disagree.
 
 import { onceForEach, onceForInputs } from '../base/once.ts';
+import { trueFirst } from '../base/true-first.ts';
 import { type ClusterKeys, type Key, leaderName, type Member, type Status } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { SlotVerdict, Verdict } from '../domain/slot.ts';
@@ -37,7 +38,9 @@ export interface TableSlot {
 
 /** Every slot that the leader publishes, a member reports or the configuration declares, sorted. */
 export function slotTableOf(keys: ClusterKeys, own: OwnVerdicts | null = null): readonly TableSlot[] {
-  const [expected, status, leader] = [expectedSlots(keys), statusFor(keys), leaderName(keys)];
+  const expected = expectedSlots(keys);
+  const status = statusFor(keys);
+  const leader = leaderName(keys);
   const columns = membersInTable(keys, own).map((member) => ({
     member,
     away: awayBecause(keys.members.get(member)) ?? strayBecause(keys, member),
@@ -66,7 +69,7 @@ export function slotTableOf(keys: ClusterKeys, own: OwnVerdicts | null = null): 
 export function membersInTable(keys: ClusterKeys, own: OwnVerdicts | null = null): readonly string[] {
   const leader = leaderName(keys);
   return [...new Set([...keys.members.keys(), ...(own === null ? [] : [own.member])])].sort(
-    (a, b) => Number(b === leader) - Number(a === leader) || (a < b ? -1 : 1),
+    (a, b) => trueFirst(a === leader, b === leader) || (a < b ? -1 : 1),
   );
 }
 
@@ -101,7 +104,8 @@ export function verdictsOn(
   name: string,
   present: readonly SlotVerdict[] | null = null,
 ): readonly SlotVerdict[] {
-  const [expected, { reported, verdictOn }] = [expectedSlots(keys), columnOf(keys, name, present)];
+  const expected = expectedSlots(keys);
+  const { reported, verdictOn } = columnOf(keys, name, present);
   const names = new Set([...reported.keys(), ...expected.keys()]);
   return [...names].sort().flatMap((slot) => verdictOn(slot, expected.get(slot) ?? null) ?? []);
 }
@@ -162,7 +166,8 @@ const expectedSlots = onceForEach((keys: ClusterKeys): ReadonlyMap<string, Table
 
 /** Why a member has no such logical slot, where the other keys explain that: the primary lacks it, or a tag excludes the standby. */
 function impliedVerdict(keys: ClusterKeys, name: string, slot: string): Verdict | null {
-  const [status, leader] = [statusFor(keys), leaderName(keys)];
+  const status = statusFor(keys);
+  const leader = leaderName(keys);
   if (leader === null || status === null) return null;
   const lost = status.extras?.lost.get(slot);
   if (lost !== undefined) return { kind: 'lost', reason: { code: 'changes_lost', why: lost.why, from: lost.from } };

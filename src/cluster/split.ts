@@ -21,7 +21,8 @@ export function splitIn(keys: ClusterKeys): Split | null {
 
 /** The member that has been promoted while the former primary still holds the leader key; null = none. */
 export function promotedIn(keys: ClusterKeys): string | null {
-  const [leader, primaries] = [leaderName(keys), primariesIn(keys)];
+  const leader = leaderName(keys);
+  const primaries = primariesIn(keys);
   if (leader === null || primaries.length < 2 || !primaries.includes(leader)) return null;
   const [only = leader, ...others] = provenPrimaries(keys, primaries, null);
   const isForeign = keys.members.get(only)?.value?.extras?.problems.includes('system_identifier') === true;

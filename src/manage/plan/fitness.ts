@@ -83,7 +83,8 @@ export function requestedCandidate(view: View): string | null {
 
 /** A standby's position. What it has received counts, since the promotion replays it first. */
 export function furthest(look: ServerLook): Lsn {
-  const [received, replayed] = [look.receivedLsn ?? 0n, look.replayedLsn ?? 0n];
+  const received = look.receivedLsn ?? 0n;
+  const replayed = look.replayedLsn ?? 0n;
   return received > replayed ? received : replayed;
 }
 

@@ -245,7 +245,8 @@ function isStuck(view: View): boolean {
 function vacancyProblems(view: View): readonly Problem[] {
   if (!isStuck(view) || !(hasLeaderRecord(view) || unrecordedBecause(view) !== null)) return [];
   const isPrimary = freshLook(view.local)?.role === 'primary';
-  const held = (isPrimary ? planPrimaryAcquires(view) : planRace(view)).find((intent) => intent.kind === 'hold');
+  const intents = isPrimary ? planPrimaryAcquires(view) : planRace(view);
+  const held = intents.find((intent) => intent.kind === 'hold');
   if (held === undefined) return [];
   const what = `there is no leader, and this member cannot take over: ${sentenceOf(held.hold.why)}`;
   return [{ code: 'no_leader', subject: held.hold.why.code, severity: 'error', what, fix: rescueFix(view) }];

@@ -61,7 +61,8 @@ function newestTaken(view: View): number {
   const listed = (some: readonly Term[]): readonly number[] => some.flatMap(({ timeline }) => timeline ?? []);
   const last = terms.findLastIndex(({ timeline }) => timeline === null);
   if (last < 0) return newest;
-  const [before, after] = [listed(terms.slice(0, last)), listed(terms.slice(last))];
+  const before = listed(terms.slice(0, last));
+  const after = listed(terms.slice(last));
   // The list knows nothing of the time before it began, nor of a Patroni that has led since its last timeline.
   const newestThen = after.length === 0 ? newest : Math.max(...(before.length === 0 ? after.slice(0, 1) : before));
   return Math.max(newest, newestThen + terms.length - before.length - after.length);

@@ -52,7 +52,8 @@ const nearBytes = 1024n * 1024n;
 
 /** The members that could take over at once if this leader's agent stopped now. */
 export function successorsAtExit(view: View): readonly string[] {
-  const [{ keys }, look] = [view.consul, freshLook(view.local)];
+  const { keys } = view.consul;
+  const look = freshLook(view.local);
   if (keys === null || look?.role !== 'primary') return [];
   const occasion: Occasion = { kind: 'switchover', config: configOf(view), acceptsUnreadySlots: true, isDue: true };
   const ready = [...keys.members.keys()].filter((name) => unreadyBecause(keys, look, name, occasion) === null);

@@ -115,7 +115,8 @@ export function planFinalPosition(view: View): readonly Intent[] {
 
 function verdictOn(view: View): SwitchoverAnswer {
   const { keys } = view.consul;
-  const [term, look] = [leasedTerm(view), freshLook(view.local)];
+  const term = leasedTerm(view);
+  const look = freshLook(view.local);
   if (keys?.failover == null || term === null) return { kind: 'none' };
   if (look === null && !isLockedOut(view.local)) return { kind: 'none' };
   const { handover, request: seen } = view.memory.lead;

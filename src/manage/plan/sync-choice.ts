@@ -1,3 +1,4 @@
+import { trueFirst } from '../../base/true-first.ts';
 import { isNeverElected } from '../../cluster/candidates.ts';
 import { membersWithoutQuorum } from '../../cluster/quorum.ts';
 import { slotRiskOf } from '../../cluster/slot-risk.ts';
@@ -69,13 +70,13 @@ export function wantedVoters(view: View, config: DynamicConfig, look: ServerLook
 
 function byPreference(a: Standby, b: Standby): number {
   return (
-    Number(a.nofailover) - Number(b.nofailover) ||
-    Number(a.isLate) - Number(b.isLate) ||
+    trueFirst(!a.nofailover, !b.nofailover) ||
+    trueFirst(!a.isLate, !b.isLate) ||
     b.priority - a.priority ||
-    Number(b.isSynchronous) - Number(a.isSynchronous) ||
-    Number(b.isElectable) - Number(a.isElectable) ||
+    trueFirst(a.isSynchronous, b.isSynchronous) ||
+    trueFirst(a.isElectable, b.isElectable) ||
     a.slotRisk - b.slotRisk ||
-    Number(b.isListed) - Number(a.isListed) ||
+    trueFirst(a.isListed, b.isListed) ||
     Number(b.position - a.position) ||
     (a.name < b.name ? -1 : 1)
   );

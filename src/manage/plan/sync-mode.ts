@@ -63,7 +63,8 @@ function waitsFor(view: View, promise: CommitRule): boolean {
  * leader among them. They can then be elected if this host fails before it has acknowledged anything.
  */
 function inheritedSync(view: View, { lead }: DynamicConfig): SyncState | null {
-  const [state, { name }] = [syncStateIn(view.consul.keys), view.self];
+  const state = syncStateIn(view.consul.keys);
+  const { name } = view.self;
   if (!lead.synchronousModeStrict || state?.leader == null || standbyClusterOf(view) !== null) return null;
   const others = [...new Set([state.leader, ...state.standbys])].filter((member) => member !== name);
   const promise = commitRule(others.length - (state.quorum ?? 0), others);

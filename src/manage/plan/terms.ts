@@ -45,7 +45,8 @@ export function ledSince(view: View): string | null {
  * too.
  */
 export function planTermRecord(view: View): readonly Intent[] {
-  const [term, server] = [leadingTerm(view), answeringServer(view.local)];
+  const term = leadingTerm(view);
+  const server = answeringServer(view.local);
   if (term === null || server?.role !== 'primary' || !isListed(view, term)) return [];
   const { recordedTerm, recordedLed } = view.memory.lead.data;
   // Without a login the timeline can be that of the last checkpoint, which may precede the promotion.

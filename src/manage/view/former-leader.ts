@@ -135,7 +135,8 @@ export interface FormerServer {
 
 /** The server to ask under L8.12; null = none. While the former leader's agent is in this Consul, its bid is awaited instead. */
 export function formerServerToAsk(view: View): FormerServer | null {
-  const [{ keys }, { look }] = [view.consul, view.local];
+  const { keys } = view.consul;
+  const { look } = view.local;
   if (view.memory.lead.vacant === null || keys === null || look?.role !== 'standby') return null;
   const former = formerOf(view);
   if (former === null || former === view.self.name || keys.members.get(former)?.session != null) return null;

@@ -39,7 +39,9 @@ function newRollCall({ local, memory, nowMs }: View, { sinceMs, rollCall }: Seen
 
 /** What to remember when a write of the key `sync` begins. */
 export function replacedSyncAfter(view: View): ReplacedSync | null {
-  const [synchrony, look, term] = [synchronyIn(view.consul.keys), freshLook(view.local), heldTerm(view)];
+  const synchrony = synchronyIn(view.consul.keys);
+  const look = freshLook(view.local);
+  const term = heldTerm(view);
   if (look?.role !== 'standby' || term === null) return null;
   if (!('leader' in synchrony) || synchrony.leader === view.self.name) return view.memory.lead.replacedSync;
   const state = syncStateIn(view.consul.keys);

@@ -21,7 +21,8 @@ export function withLostSlotKeys(before: ClusterKeys | null, read: ClusterKeys):
 }
 
 function hasLostKeys(before: ClusterKeys, read: ClusterKeys): boolean {
-  const [was, is] = [before.configStatus, read.configStatus];
+  const was = before.configStatus;
+  const is = read.configStatus;
   if (was !== null && (is?.createIndex !== was.createIndex || is.modifyIndex < was.modifyIndex)) return true;
   return (['config', 'initialize'] as const).some((name) => before[name] !== null && read[name] === null);
 }

@@ -59,7 +59,8 @@ export function strangersNamed(look: ServerLook, streams: Streams, name: string)
   const rows = look.replication.filter(
     ({ applicationName, state }) => state !== 'backup' && applicationName.toLowerCase() === name.toLowerCase(),
   );
-  return rows.length - Number(rows.some((row) => row.applicationName === name && isOwnStream(streams, row)));
+  const isMemberAmongThem = rows.some((row) => row.applicationName === name && isOwnStream(streams, row));
+  return isMemberAmongThem ? rows.length - 1 : rows.length;
 }
 
 /** Whether the setting in force is the last one that the agent wrote, and no other is on its way. */

@@ -34,7 +34,8 @@ export function starvingAfter(view: View): LeadMemory['starving'] {
 
 export function followingRunAfter(before: View, view: View): number | null {
   const { followingRun = null } = view.memory.lead;
-  const [earlier, look] = [before.local.look, view.local.look];
+  const earlier = before.local.look;
+  const look = view.local.look;
   if (look === null || earlier?.startedAtWallMs !== look.startedAtWallMs || followingRun === look.startedAtWallMs)
     return followingRun;
   const hasAdvanced = earlier.replayedLsn !== null && earlier.replayedLsn < (look.replayedLsn ?? 0n);

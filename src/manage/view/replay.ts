@@ -10,7 +10,8 @@ const behindAfterMs = 3_000;
 
 /** Times how long replay takes to reach what was received. Bytes alone would not tell a burst from a blocked replay. */
 export function backlogAfter({ memory, local, nowMs }: View, look: ServerLook): ReplayBacklog | null {
-  const [received, replayed] = [look.receivedLsn ?? 0n, look.replayedLsn ?? 0n];
+  const received = look.receivedLsn ?? 0n;
+  const replayed = look.replayedLsn ?? 0n;
   if (received - replayed <= incompleteBytes) return null;
   const before = memory.lead.backlog ?? null;
   const isStill = before !== null && local.look?.replayedLsn === replayed && !local.look.replayPaused;

@@ -50,7 +50,8 @@ export function planLeadership(view: View): readonly Intent[] {
 }
 
 function takeScope(view: View, session: string): Intent | null {
-  const [look, replaces] = [freshLook(view.local), view.consul.keys?.initialize?.modifyIndex];
+  const look = freshLook(view.local);
+  const replaces = view.consul.keys?.initialize?.modifyIndex;
   if (look === null || replaces === undefined || !succeedsScope(view)) return null;
   return act({ kind: 'publish_initialize', session, systemIdentifier: look.systemIdentifier, replaces });
 }

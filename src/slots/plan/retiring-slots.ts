@@ -121,7 +121,8 @@ export function retirementReport(view: View): Pick<StatusExtras, 'declared' | 'r
   const periods = [...(view.config === null ? (before?.retiring ?? []) : retiringSlots(view))];
   const retiring = new Map(periods.map(([name, { type, sinceWallMs }]) => [name, { type, sinceWallMs }]));
   const look = freshLook(view.local);
-  const madeForKeys = (view.consul.keys === null ? [] : slotsWithKeys(view.consul.keys.slotKeys)).filter((name) => {
+  const declaredByKeys = view.consul.keys === null ? [] : slotsWithKeys(view.consul.keys.slotKeys);
+  const madeForKeys = declaredByKeys.filter((name) => {
     const slot = look?.role === 'primary' ? findSlot(look, name) : undefined;
     return slot?.type === 'logical' && slot.confirmedFlushLsn !== null && isMade(view, slot);
   });

@@ -1,4 +1,5 @@
 import { equal } from '../../base/equal.ts';
+import { trueFirst } from '../../base/true-first.ts';
 import type { GateReport } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { AlterableSetting, ServerLook, SettingChange } from '../../domain/server.ts';
@@ -117,12 +118,11 @@ function namesOf(slots: readonly Entry[]): readonly string[] {
 function byRank(look: ServerLook): (a: Entry, b: Entry) => number {
   const listed = listedSlots(look);
   const positionOf = (name: string): Lsn => findSlot(look, name)?.restartLsn ?? 0n;
-  const prefer = (a: boolean, b: boolean): number => Number(b) - Number(a);
   return ([nameA, a], [nameB, b]) =>
-    prefer(a.out === null, b.out === null) ||
-    prefer(a.isCounted, b.isCounted) ||
-    prefer(listed.includes(nameA), listed.includes(nameB)) ||
-    prefer(positionOf(nameA) > positionOf(nameB), positionOf(nameB) > positionOf(nameA));
+    trueFirst(a.out === null, b.out === null) ||
+    trueFirst(a.isCounted, b.isCounted) ||
+    trueFirst(listed.includes(nameA), listed.includes(nameB)) ||
+    trueFirst(positionOf(nameA) > positionOf(nameB), positionOf(nameB) > positionOf(nameA));
 }
 
 /** Whether slotkeeper manages the gate's settings, on the primary and on every standby. */

@@ -8,7 +8,9 @@ import type { View } from '../../turn/view.ts';
 
 /** Whether this primary's cluster has replaced the one that the key `initialize` names. */
 export function succeedsScope(view: View): boolean {
-  const [look, { keys }, { name, connUrl }] = [freshLook(view.local), view.consul, view.self];
+  const look = freshLook(view.local);
+  const { keys } = view.consul;
+  const { name, connUrl } = view.self;
   const former = keys?.initialize?.value ?? '';
   if (keys === null || look?.role !== 'primary' || former === '' || former === look.systemIdentifier) return false;
   if ((leaderName(keys) ?? name) !== name) return false;

@@ -72,10 +72,12 @@ function firstConnections(
   confirmed: ReadonlyMap<string, Lsn>,
 ): Pick<Arrivals, 'awaited' | 'first'> {
   if (known.awaited.size === 0) return { awaited: known.awaited, first: known.first };
-  const [awaited, first] = [new Set(known.awaited), new Map(known.first)];
+  const awaited = new Set(known.awaited);
+  const first = new Map(known.first);
   const starts = new Map(look.replication.map(({ slotName, startLsn }) => [slotName, startLsn]));
   for (const slot of known.awaited) {
-    const [position, start] = [known.positions.get(slot), starts.get(slot)];
+    const position = known.positions.get(slot);
+    const start = starts.get(slot);
     if (position !== undefined && start !== undefined) first.set(slot, { position, start });
     const isMovedByAgent = view.running.has(`slot:${slot}`) || view.unconfirmed.has(`slot:${slot}`);
     // The catch-up moves a slot at most to its last published position.

@@ -107,7 +107,9 @@ export function isSound(verdict: Verdict): boolean {
  * position near where it was, so a copy can be past the limit alone. A new copy then helps.
  */
 function pastLimitBecause(look: ServerLook, copy: LogicalSlot, status: Status | null): Reason | null {
-  const [limit, start, end] = [invalidationPoint(copy, look), copy.restartLsn, furthestOf(look) ?? 0n];
+  const limit = invalidationPoint(copy, look);
+  const start = copy.restartLsn;
+  const end = furthestOf(look) ?? 0n;
   if (limit === null || start === null || end < limit) return null;
   const allowed = look.settings.walKeepBytes ?? look.settings.maxSlotWalKeepBytes ?? 0n;
   const isAlone = start < (status?.extras?.logical.get(copy.name)?.restartLsn ?? start);

@@ -50,7 +50,8 @@ export function withLaterMoves(
   const later = new Map<string, SlotPosition>();
   for (const [name, { lastAdvance }] of moves) {
     if (before === null || lastAdvance === null || lastAdvance.endedAtMs < startedAtMs) continue;
-    const [older, newer] = [findSlot(look, name), findSlot(before, name)];
+    const older = findSlot(look, name);
+    const newer = findSlot(before, name);
     const position = newer === undefined ? null : positionOf(newer);
     if (newer === undefined || position === null || older?.type !== newer.type) continue;
     // An advance to the same position can move restart_lsn and catalog_xmin.

@@ -16,7 +16,8 @@ const publishedWithinMs = writingPollMs + detailsEveryMs;
  * began, there is no previous look, so any slot may be such a one.
  */
 export function olderCopyAfterLook({ local, memory, nowMs }: View, look: ServerLook): Memory['olderCopy'] {
-  const [before, now] = [local.look === null ? null : oldestCatalogXmin(local.look), oldestCatalogXmin(look)];
+  const before = local.look === null ? null : oldestCatalogXmin(local.look);
+  const now = oldestCatalogXmin(look);
   const mayBeOlder =
     local.look === null ? local.copyInterrupted : before !== null && now !== null && xidPrecedes(now, before);
   if (!mayBeOlder) return memory.olderCopy;

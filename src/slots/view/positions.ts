@@ -76,7 +76,8 @@ export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
 
 /** The same with what that leader has reported to this member while it had no Consul. */
 export function readOfLeader({ memory }: View, status: Status | null): Lsn | null {
-  const [told, published] = [memory.lead.failsafe.ceiling, status === null ? null : furthestRead(status)];
+  const told = memory.lead.failsafe.ceiling;
+  const published = status === null ? null : furthestRead(status);
   return told === null ? published : maxLsn(told, published ?? 0n);
 }
 
@@ -119,7 +120,9 @@ function readHere(view: View): { readonly read: Lsn; readonly end: Lsn } {
 
 /** What `dueAtPromotion` is derived from, for a promotion that gets further than the last look at the standby (S9.18). */
 export function extensionAtPromotion(view: View): SkipTarget['extension'] {
-  const [look, status, { read }] = [freshLook(view.local), view.memory.lastStatus, readHere(view)];
+  const look = freshLook(view.local);
+  const status = view.memory.lastStatus;
+  const { read } = readHere(view);
   if (look === null || status === null || read === 0n) return undefined;
   return { bound: readBound(status, read, presentSuccession(view, status)), atMost: furthestSkip(look) };
 }

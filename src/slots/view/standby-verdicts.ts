@@ -20,7 +20,8 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
   const checked = (last: SlotVerdict): SlotVerdict => {
     const found = withoutPastObstacle(last, look);
     if (found.type !== 'logical' || found.verdict.kind !== 'ready') return found;
-    const [was, copy] = [before === null ? undefined : findSlot(before, found.slot), findSlot(look, found.slot)];
+    const was = before === null ? undefined : findSlot(before, found.slot);
+    const copy = findSlot(look, found.slot);
     if (copy?.type !== 'logical')
       return { ...found, position: null, verdict: { kind: 'not_ready', reason: { code: 'not_here', cause: null } } };
     // While the server changes its timeline, WAL files are renamed.

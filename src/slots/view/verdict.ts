@@ -98,7 +98,8 @@ function onPrimary(view: View, look: ServerLook): SlotVerdict[] {
   for (const slot of unfollowedSlots(view, look)) {
     // A lost slot that its consumer has created again has a verdict until the loss leaves `status`.
     if (names.has(slot.name)) continue;
-    const [by, { command }] = [excludedBy(view.config, slot), howToDeclare(view, look, slot)];
+    const by = excludedBy(view.config, slot);
+    const { command } = howToDeclare(view, look, slot);
     const reason: Reason = by === null ? { code: 'unprotected', command } : { code: 'excluded', by, command };
     const verdict: Verdict = { kind: 'unprotected', reason };
     verdicts.push({ slot: slot.name, type: 'logical', verdict, position: slot.confirmedFlushLsn });
