@@ -67,10 +67,9 @@ function commitLosses(
   further: KnownServer | null,
 ): readonly string[] {
   if (further?.end == null || here.end === null) {
-    const lacks = lackedBy(keys, ranking, here) ?? 0n;
-    return lacks === 0n
-      ? []
-      : [`${here.name} lacks at least ${sizeText(lacks)} of the primary's WAL, which will be lost`];
+    const lacks = lackedBy(keys, ranking, here);
+    if (lacks === null || lacks === 0n) return [];
+    return [`${here.name} lacks at least ${sizeText(lacks)} of the primary's WAL, which will be lost`];
   }
   const isLater = further.end.timeline > here.end.timeline;
   const lead = isLater

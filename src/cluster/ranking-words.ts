@@ -108,7 +108,8 @@ function startingHint({ name }: KnownServer): Hint {
 export function furtherLeader(keys: ClusterKeys, ranking: Ranking, standby: KnownServer): KnownServer | null {
   const last = ranking.unheard.find(({ name }) => name === lastLeaderIn(keys));
   if (last?.state !== 'unknown' || last.hasAgent) return null;
-  return (lackedBy(keys, ranking, standby) ?? 0n) > 0n ? last : null;
+  const lacks = lackedBy(keys, ranking, standby);
+  return lacks !== null && lacks > 0n ? last : null;
 }
 
 /** Its agent then shows whether that data can be started. */

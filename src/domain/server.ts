@@ -275,6 +275,11 @@ export function furthestOf({ role, currentLsn, receivedLsn, replayedLsn }: Serve
   return receivedLsn > replayedLsn ? receivedLsn : replayedLsn;
 }
 
+/** Whether a standby has replayed its WAL up to this position. If its replay position is unknown, it has not. */
+export function hasReplayedTo({ replayedLsn }: ServerLook, position: Lsn): boolean {
+  return replayedLsn !== null && replayedLsn >= position;
+}
+
 /** Whether a standby has received WAL between two looks. */
 export function hasReceivedWal(before: ServerLook | null, { receivedLsn }: ServerLook): boolean {
   return before?.receivedLsn != null && receivedLsn !== null && receivedLsn > before.receivedLsn;

@@ -15,7 +15,9 @@ export function missedShutdown(view: View, { position, isProvisional }: Bid): bo
   const { keys } = view.consul;
   const isFormerHere = keys?.members.get(dueRequest(view)?.leader ?? '')?.session != null;
   const mayLose = standbyClusterOf(view) === null && synchronyIn(keys, configOf(view)).kind === 'off';
-  return isFormerHere && mayLose && !isProvisional && position < (view.memory.lastStatus?.optime ?? 0n);
+  const published = view.memory.lastStatus?.optime;
+  const lacksWal = published !== undefined && position < published;
+  return isFormerHere && mayLose && !isProvisional && lacksWal;
 }
 
 /** Whether every other member has declared, in this election, that it will not take over. */

@@ -42,6 +42,8 @@ export function canResume(view: View): boolean {
   const last = view.consul.keys?.terms?.value?.findLast(({ term }) => term !== leadingTerm(view));
   if (last?.leader !== view.self.name || last.term !== view.memory.lead.data.writtenUnder?.term) return false;
   const reached = view.local.health.probe?.recoveredLsn;
-  const hasAll = reached !== undefined && reached >= (view.memory.lastStatus?.optime ?? 0n);
+  const published = view.memory.lastStatus?.optime;
+  // Without a `status` there is no position to reach, and the term of the data is the only proof.
+  const hasAll = reached !== undefined && (published === undefined || reached >= published);
   return hasAll && ownDataReplaced(view, reached) === null && server.timeline >= newestTimeline(view.consul);
 }

@@ -57,7 +57,9 @@ function streamsFromLeader(view: View): boolean {
 export function receivesNoWalBecause(view: View): Reason | null {
   const look = freshLook(view.local);
   const { starving } = view.memory.lead;
-  const optime = view.memory.lastStatus?.optime ?? 0n;
+  const optime = view.memory.lastStatus?.optime;
+  // Only a published position shows that the leader went on writing.
+  if (optime === undefined) return null;
   // A standby that restores from an archive gets its WAL file by file.
   if (look?.role !== 'standby' || look.settings.restoresFromArchive || starving === null) return null;
   if (view.nowMs - starving.sinceMs < starvedAfterMs || optime <= (starving.from ?? optime)) return null;

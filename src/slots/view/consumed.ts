@@ -1,7 +1,7 @@
 import { currentStatus } from '../../cluster/members.ts';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { branchPoint } from '../../turn/select.ts';
 import type { SlotMemory, View } from '../../turn/view.ts';
@@ -29,7 +29,7 @@ export function consumedTo(
 function isProved(view: View, look: ServerLook, slot: LogicalSlot, position: Lsn, published: Lsn): boolean {
   if (position > published) return wasReadOnPrimary(view, slot, position);
   // WAL that is not replayed yet may turn out to be of another timeline than the one that the consumer read.
-  return position <= (look.replayedLsn ?? 0n) && look.timeline === currentStatus(view.consul.keys)?.extras?.timeline;
+  return hasReplayedTo(look, position) && look.timeline === currentStatus(view.consul.keys)?.extras?.timeline;
 }
 
 /** Whether the consumer read this very slot that far while this server was the primary, in WAL that the cluster has kept. */
@@ -45,7 +45,8 @@ function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean
 export function isWithinOwnWal(view: View, slot: LogicalSlot, position: Lsn): boolean {
   const known = view.ledger?.slots.get(slot.name);
   if (known?.primaryTimeline === undefined || slot.identity === null || known.identity !== slot.identity) return false;
-  return position <= (branchPoint(view, known.primaryTimeline) ?? 0n);
+  const keptUntil = branchPoint(view, known.primaryTimeline);
+  return keptUntil !== null && position <= keptUntil;
 }
 
 /** Records `consumedTo` of the slots that are ahead. For the others it would change with every advance, and is not needed. */

@@ -109,8 +109,8 @@ export function isSound(verdict: Verdict): boolean {
 function pastLimitBecause(look: ServerLook, copy: LogicalSlot, status: Status | null): Reason | null {
   const limit = invalidationPoint(copy, look);
   const start = copy.restartLsn;
-  const end = furthestOf(look) ?? 0n;
-  if (limit === null || start === null || end < limit) return null;
+  const end = furthestOf(look);
+  if (limit === null || start === null || end === null || end < limit) return null;
   const allowed = look.settings.walKeepBytes ?? look.settings.maxSlotWalKeepBytes ?? 0n;
   const isAlone = start < (status?.extras?.logical.get(copy.name)?.restartLsn ?? start);
   return { code: isAlone ? 'too_much_wal' : 'past_wal_limit', start, held: end - start, allowed };

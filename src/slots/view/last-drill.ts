@@ -38,7 +38,8 @@ function recordOf(
 ): DrillRecord | null {
   const record = drills?.kind === 'read' ? drills.slots.get(name) : undefined;
   if (record === undefined || isOfPastState(record)) return null;
-  if (record.damagedBefore !== undefined && (restartLsn ?? 0n) >= record.damagedBefore) return null;
+  const isPastDamage = record.damagedBefore !== undefined && restartLsn !== null && restartLsn >= record.damagedBefore;
+  if (isPastDamage) return null;
   const incarnation = status?.extras?.logical.get(name)?.incarnation ?? null;
   return isSameCopy(record, { identity, incarnation }) ? record : null;
 }

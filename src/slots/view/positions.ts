@@ -76,9 +76,10 @@ export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
 
 /** The same with what that leader has reported to this member while it had no Consul. */
 export function readOfLeader({ memory }: View, status: Status | null): Lsn | null {
-  const told = memory.lead.failsafe.ceiling;
+  const reported = memory.lead.failsafe.ceiling;
   const published = status === null ? null : furthestRead(status);
-  return told === null ? published : maxLsn(told, published ?? 0n);
+  if (reported === null || published === null) return reported ?? published;
+  return maxLsn(reported, published);
 }
 
 /** The position that a standby must pass if it is promoted now, before clients may write. Null = none, or it is too far ahead. */
@@ -149,9 +150,10 @@ export function passingOf(view: View): Passing {
   if (look?.role !== 'primary' || look.currentLsn === null) return { kind: 'none' };
   const ahead = [...view.memory.positions.ahead.values()].reduce(maxLsn, 0n);
   const beyond = maxLsn(ahead, readOfFormerLeaders(view, look) ?? 0n);
-  const requested = requestedBeyond(view) ?? 0n;
+  const requested = requestedBeyond(view);
+  const isRequestAhead = requested !== null && requested > look.currentLsn;
   // The operator has vouched for this distance.
-  if (requested > look.currentLsn && unpassableBecause(view.failures, look, requested - look.currentLsn) === null)
+  if (isRequestAhead && unpassableBecause(view.failures, look, requested - look.currentLsn) === null)
     return { kind: 'due', beyond: requested };
   if (beyond <= look.currentLsn) return { kind: 'none' };
   const bytes = beyond - look.currentLsn;

@@ -1,5 +1,5 @@
 import type { Reason } from '../../domain/reason.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { majorOf, marksConflictsSince } from '../../domain/version.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
@@ -28,5 +28,5 @@ export function unprotectedBecause(view: View, look: ServerLook, slot: LogicalSl
  */
 function survived(memory: Memory, look: ServerLook, slot: string): boolean {
   const since = memory.slots.get(slot)?.protectedSinceLsn ?? null;
-  return majorOf(look.versionNum) >= marksConflictsSince && since !== null && (look.replayedLsn ?? 0n) >= since;
+  return majorOf(look.versionNum) >= marksConflictsSince && since !== null && hasReplayedTo(look, since);
 }

@@ -1,7 +1,7 @@
 import { onceForEach } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { runningTableSyncs } from '../../cluster/table-syncs.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, type SlotVerdict } from '../../domain/slot.ts';
 import { findSlot, type FollowedSlot, freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -55,7 +55,7 @@ export function readyTableSyncs(view: View): readonly SlotVerdict[] {
 
 function isReady(view: View, look: ServerLook, followed: FollowedSlot, local: LogicalSlot): boolean {
   const position = local.confirmedFlushLsn;
-  if (position === null || position > (look.replayedLsn ?? 0n) || local.temporary) return false;
+  if (position === null || !hasReplayedTo(look, position) || local.temporary) return false;
   // PostgreSQL's own synchronization can be faster than `status`.
   if (position > followed.position && !local.synced) return false;
   if (!isIntactCopy(followed, local) || isConsumersOwn(view.ledger, look, local)) return false;

@@ -5,7 +5,7 @@ import { currentStatus } from '../../cluster/members.ts';
 import { leaderName, type LostSlot, type Status } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Reason } from '../../domain/reason.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, type SlotVerdict, type Verdict } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import {
@@ -229,8 +229,8 @@ function verdictOnStandby(
   const position = local.confirmedFlushLsn;
   if (position === null || local.restartLsn === null || local.catalogXmin === null)
     return notReady({ code: 'no_position' });
-  const replayed = look.replayedLsn ?? 0n;
-  if (position > replayed) return notReady({ code: 'not_replayed', position, replayed });
+  if (!hasReplayedTo(look, position))
+    return notReady({ code: 'not_replayed', position, replayed: look.replayedLsn ?? 0n });
   const unproven = unprovenBecause(view, look, followed, local);
   if (unproven !== null) return notReady(unproven);
   if (position <= followed.position) return ready;
