@@ -24,6 +24,8 @@ export async function startObservedSite(sandbox: Sandbox, options: SiteOptions):
   await configure({});
   if (options.isSynchronous) await primary.server.alterSystem({ synchronous_standby_names: standby.name });
   await Promise.all([primary.agent.start(), standby.agent.start()]);
+  const onStandby = (...args: readonly string[]): Promise<unknown> =>
+    run(process.execPath, [slotkeeperScript(), ...args, '--config', standby.agent.configFile]);
   return {
     primary: primary.server,
     standby: standby.server,
@@ -31,7 +33,7 @@ export async function startObservedSite(sandbox: Sandbox, options: SiteOptions):
     declareSlot: () => configure({ [slot]: slotDeclaration }),
     kill: (server) => Promise.all([cluster.member(server.name).agent.kill(), server.kill()]),
     startStandby: () => Promise.all([standby.server.start(), standby.agent.start()]),
-    rebuildStandby: () => standby.server.rejoin(primary.server),
-    promote: () => run(process.execPath, [slotkeeperScript(), 'promote', standby.agent.configFile]),
+    rebuildStandby: () => onStandby('rejoin', '--rebuild', '--force'),
+    promote: () => onStandby('promote'),
   };
 }
