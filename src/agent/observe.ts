@@ -3,6 +3,7 @@ import { momentOf } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import type { SessionSpec } from '../consul/port.ts';
 import { laneOf } from '../domain/action-table.ts';
+import { isConsulLane } from '../domain/lane.ts';
 import { lifelineGraceMs } from '../domain/lead.ts';
 import { isJustInterrupted } from '../manage/view/interruption.ts';
 import { guardOf } from '../manage/view/write-guard.ts';
@@ -157,7 +158,5 @@ function touchesServer({ outcome }: Extract<Observation, { kind: 'outcome' }>, v
   // The advance stopped where replay ended, and replay may have gone on.
   if (moved !== null) return moved.now.position < moved.target || reportsPromptly(view);
   const action = outcome.kind === 'done' ? outcome.done.action : outcome.action;
-  return (
-    !laneOf(action).startsWith('consul:') && !['save_ledger', 'read_remote_slots', 'probe_slot'].includes(action.kind)
-  );
+  return !isConsulLane(laneOf(action)) && !['save_ledger', 'read_remote_slots', 'probe_slot'].includes(action.kind);
 }

@@ -2,6 +2,7 @@
 
 import type { BackoffPolicy } from '../base/backoff.ts';
 import type { Action, ActionKind, ActionOf } from './action.ts';
+import { type Lane, slotLane } from './lane.ts';
 import type { StoredFormat } from './stored-format.ts';
 
 interface Traits {
@@ -38,7 +39,7 @@ interface Traits {
 }
 
 interface Row<K extends ActionKind> extends Traits {
-  readonly lane: string | ((action: ActionOf<K>) => string);
+  readonly lane: Lane | ((action: ActionOf<K>) => Lane);
   readonly letsWrite: boolean | ((action: ActionOf<K>) => boolean);
 }
 
@@ -51,7 +52,7 @@ const promptBackoff: BackoffPolicy = { firstMs: 100, factor: 2, maxMs: 1_000 };
 
 const inConsul = { lane: 'consul:leader', backoff: consulBackoff, told: 'consul', letsWrite: false } as const;
 const bySql = { lane: 'settings', backoff: sqlBackoff, told: 'postgresql', letsWrite: false } as const;
-const onSlot = { ...bySql, lane: ({ slot }: { readonly slot: string }): string => `slot:${slot}` };
+const onSlot = { ...bySql, lane: ({ slot }: { readonly slot: string }): Lane => slotLane(slot) };
 /** Such a row compiles only after somebody has decided `letsWrite`. */
 const onServer = { lane: 'server', backoff: processBackoff, told: 'problem' } as const;
 /** Work on files and questions to other hosts. */
@@ -298,7 +299,7 @@ export function traitsOf(kind: ActionKind): Traits {
 }
 
 /** What an action occupies while it runs. Actions of one lane never run at the same time, and no lane waits for another (S5). */
-export function laneOf<K extends ActionKind>(action: ActionOf<K>): string {
+export function laneOf<K extends ActionKind>(action: ActionOf<K>): Lane {
   const { lane }: Row<K> = table[action.kind];
   return typeof lane === 'string' ? lane : lane(action);
 }

@@ -6,6 +6,7 @@ import { isSyncStandby } from '../cluster/sync.ts';
 import { type ActionKind, attemptKey, type AttemptKey } from '../domain/action.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
+import type { Lane } from '../domain/lane.ts';
 import type { FailoverRequest } from '../domain/lead.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import { senderOf, type ServerLook } from '../domain/server.ts';
@@ -233,7 +234,7 @@ export function answeredFailure({ failures }: View, key: AttemptKey): Failure | 
  * Whether a write or change of this lane has not been observed yet. The wait ends after some seconds, since an observation can be
  * lost.
  */
-export function isUnconfirmed(view: View, lane: string): boolean {
+export function isUnconfirmed(view: View, lane: Lane): boolean {
   return view.nowMs < (view.unconfirmed.get(lane)?.untilMs ?? -Infinity);
 }
 

@@ -5,6 +5,7 @@ import type { Arrivals, AsPrimary } from '../domain/consumer-memory.ts';
 import type { ConsumerWatch } from '../domain/consumer.ts';
 import type { DiskState } from '../domain/disk.ts';
 import type { Health } from '../domain/health.ts';
+import type { Lane } from '../domain/lane.ts';
 import type { Ledger, TimelineSwitch } from '../domain/local.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { ManagedSelf } from '../domain/managed.ts';
@@ -337,10 +338,10 @@ export interface View {
   /** What this agent remembers about its server; null = not read from disk yet. */
   readonly ledger: Ledger | null;
   readonly savedLedger: Ledger | null;
-  readonly running: ReadonlyMap<string, Running>;
+  readonly running: ReadonlyMap<Lane, Running>;
   readonly failures: ReadonlyMap<AttemptKey, Failure>;
   /** Lanes whose last effect has not been observed yet: the plan leaves them alone until it has. */
-  readonly unconfirmed: ReadonlyMap<string, Unconfirmed>;
+  readonly unconfirmed: ReadonlyMap<Lane, Unconfirmed>;
   readonly memory: Memory;
   /** The verdicts on the slots of this server, derived from the rest of the view. */
   readonly verdicts: readonly SlotVerdict[];

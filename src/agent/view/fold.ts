@@ -5,6 +5,7 @@ import { type Action, type ActionOf, type Attempt, attemptOf, keyOf, type Outcom
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { ConfigDecoder } from '../../domain/config.ts';
 import type { DiskState } from '../../domain/disk.ts';
+import { type Lane, slotLane } from '../../domain/lane.ts';
 import type { Problem } from '../../domain/problem.ts';
 import type { AgentRequest } from '../../domain/request.ts';
 import { hasReceivedWal, type ServerLook } from '../../domain/server.ts';
@@ -277,7 +278,9 @@ function withLook(view: View, seen: ServerLook, startedAtMs: number): View {
   const isConfirmed = (entry: Unconfirmed): boolean => entry.index === null && startedAtMs >= entry.sinceMs;
   const isTouched = (name: string): boolean =>
     view.unconfirmed.size > 0 &&
-    [`slot:${name}`, 'server'].some((lane) => startedAtMs < (view.unconfirmed.get(lane)?.sinceMs ?? -Infinity));
+    [slotLane(name), 'server' as const].some(
+      (lane) => startedAtMs < (view.unconfirmed.get(lane)?.sinceMs ?? -Infinity),
+    );
   const memory = { ...memoryAfterLook(view, look, startedAtMs), lead: leadAfterLook(view, look, startedAtMs) };
   const isUntold = (name: string): boolean => {
     // If this run ends before it has read anything from Consul, the next one still needs the ledger. Where `status` was deleted or damaged,
@@ -326,7 +329,7 @@ function isOver(view: View, attempt: Attempt, look: ServerLook): boolean {
 /** Whether the slot shows that the failed action is not needed any more: the slot exists, is gone, or another uses it. */
 function isOverForSlot({ running }: View, { kind, about: [name = ''] }: Attempt, look: ServerLook): boolean {
   const slot = findSlot(look, name);
-  const isTaken = slot === undefined || (slot.active && !running.has(`slot:${name}`));
+  const isTaken = slot === undefined || (slot.active && !running.has(slotLane(name)));
   switch (kind) {
     case 'create_physical_slot':
     case 'copy_from_template':
@@ -365,16 +368,16 @@ function withDisk(view: View, disk: DiskState, startedAtMs: number): View {
  * During a file copy, and the start after it, the directory does not show why the server is down. Without this, a failure would
  * release the restart turn too early, and another standby would be stopped.
  */
-function isAtCopy(running: ReadonlyMap<string, Running>): boolean {
+function isAtCopy(running: ReadonlyMap<Lane, Running>): boolean {
   const kind = running.get('server')?.action.kind;
   return kind === 'copy_slots' || kind === 'start_after_copy';
 }
 
 /** The lanes whose actions change the data directory, or start or stop the server. */
-const diskLanes: readonly string[] = ['server', 'fence'];
+const diskLanes: readonly Lane[] = ['server', 'fence'];
 
 /** Such an action outdates what was read from the data directory. */
-function withoutDisk(view: View, lane: string): View {
+function withoutDisk(view: View, lane: Lane): View {
   return diskLanes.includes(lane) ? { ...view, local: { ...view.local, disk: null } } : view;
 }
 

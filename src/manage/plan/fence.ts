@@ -1,4 +1,5 @@
 import { leaderName } from '../../domain/cluster.ts';
+import type { Lane } from '../../domain/lane.ts';
 import { lifelineGraceMs } from '../../domain/lead.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
@@ -76,7 +77,7 @@ function awaitsKeys(view: View): boolean {
   return isOld && guard.deadlineMs - view.nowMs >= usualLeaseMs(view) / 2;
 }
 
-function isMaking(running: ReadonlyMap<string, Running>): boolean {
+function isMaking(running: ReadonlyMap<Lane, Running>): boolean {
   return running.get('server')?.action.kind === 'bootstrap';
 }
 

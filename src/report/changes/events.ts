@@ -106,7 +106,7 @@ function complaintOf(view: View | null): string | null {
 
 /** Whether slotkeeper stops or starts the server, or has just done so, which explains what it sees. */
 function isAtWork(view: View): boolean {
-  const lanes = ['server', 'fence'];
+  const lanes = ['server', 'fence'] as const;
   return lanes.some((lane) => view.running.has(lane) || isUnconfirmed(view, lane));
 }
 

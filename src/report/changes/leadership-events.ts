@@ -55,7 +55,7 @@ function fenceEvents(before: View, next: View): AgentEvent[] {
 }
 
 function fenceIn({ running }: View): Reason | null {
-  for (const lane of ['fence', 'server']) {
+  for (const lane of ['fence', 'server'] as const) {
     const action = running.get(lane)?.action;
     if (action?.kind === 'stop_server' && fences.has(action.why.code)) return action.why;
   }

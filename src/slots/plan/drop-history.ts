@@ -1,6 +1,7 @@
 import { grouped } from '../../base/grouped.ts';
 import { onceForEach, onceForEachPair, onceForInputs } from '../../base/once.ts';
 import type { SlotHistoryEntry, Status, StatusExtras } from '../../domain/cluster.ts';
+import { slotLane } from '../../domain/lane.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { SlotDrop } from '../../domain/slot-drop.ts';
 import { findSlot, isUnconfirmed } from '../../turn/select.ts';
@@ -54,7 +55,7 @@ const dueBySlot = onceForEach((view: View): ReadonlyMap<string, readonly SlotDro
 
 /** Whether the last poll may not show the effect of an action on the slot. */
 function isBusy(view: View, name: string): boolean {
-  return view.running.has(`slot:${name}`) || isUnconfirmed(view, `slot:${name}`);
+  return view.running.has(slotLane(name)) || isUnconfirmed(view, slotLane(name));
 }
 
 /**

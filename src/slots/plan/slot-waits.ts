@@ -2,6 +2,7 @@ import { inProse } from '../../base/command.ts';
 import { sqlLiteral } from '../../base/quote.ts';
 import type { Advice } from '../../domain/hints/hint.ts';
 import type { Site } from '../../domain/hints/site.ts';
+import { slotLane } from '../../domain/lane.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import type { OpenTransaction, ServerLook } from '../../domain/server.ts';
@@ -22,7 +23,7 @@ export function waitProblems(view: View, look: ServerLook): readonly Problem[] {
   const isLong = (sinceMs: number): boolean => view.nowMs - sinceMs >= usualMs;
   const here = logicalSlots(look)
     .filter(({ name, confirmedFlushLsn }) => confirmedFlushLsn === null && configOf(view)?.slots.has(name) === true)
-    .filter(({ name }) => isLong(view.running.get(`slot:${name}`)?.sinceMs ?? -Infinity))
+    .filter(({ name }) => isLong(view.running.get(slotLane(name))?.sinceMs ?? -Infinity))
     .map(({ name }) => `the slot ${name}`);
   const elsewhere = isLong(view.memory.awaitingSnapshot.sinceMs) ? membersWaiting(view) : [];
   const waiting = [...here, ...elsewhere.map((member) => `slots on ${member}`)];

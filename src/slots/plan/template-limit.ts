@@ -1,3 +1,4 @@
+import { slotLane } from '../../domain/lane.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
@@ -10,11 +11,11 @@ import type { View } from '../../turn/view.ts';
  * source of further ones, until a look that began after its action.
  */
 export function templateLsn({ running, unconfirmed }: View, look: ServerLook, end: Lsn): Lsn {
-  const creating = [...running].filter(([, { action }]) => action.kind === 'create_logical_slot').map(([lane]) => lane);
-  const lanes = new Set([...creating, ...unconfirmed.keys()].filter((lane) => lane.startsWith('slot:')));
   const limitOf = ({ name, confirmedFlushLsn, restartLsn }: LogicalSlot): Lsn | null => {
     if (confirmedFlushLsn === null) return restartLsn;
-    return lanes.size > 0 && lanes.has(`slot:${name}`) ? confirmedFlushLsn : null;
+    const lane = slotLane(name);
+    const mayBeNew = running.get(lane)?.action.kind === 'create_logical_slot' || unconfirmed.has(lane);
+    return mayBeNew ? confirmedFlushLsn : null;
   };
   return logicalSlots(look).reduce(
     (least, slot) => minLsn(least, limitOf(slot) ?? least),

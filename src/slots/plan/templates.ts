@@ -27,6 +27,7 @@ import { currentStatus } from '../../cluster/members.ts';
 import { laneOf } from '../../domain/action-table.ts';
 import { keyOf } from '../../domain/action.ts';
 import { advanceBytes } from '../../domain/advance-cost.ts';
+import { slotLane } from '../../domain/lane.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { decodingOf, type ServerLook } from '../../domain/server.ts';
@@ -138,7 +139,7 @@ export function isTemplateCatchingUp(
 ): boolean {
   const actions = planned.flatMap((intent) => (intent.kind === 'act' ? [intent.action] : []));
   return templateSlots(look).some(({ name, confirmedFlushLsn: from }) => {
-    const action = running.get(`slot:${name}`)?.action ?? actions.find((each) => laneOf(each) === `slot:${name}`);
+    const action = running.get(slotLane(name))?.action ?? actions.find((each) => laneOf(each) === slotLane(name));
     if (action?.kind !== 'advance_logical_slot' || from === null || failures.has(keyOf(action))) return false;
     return action.target - from >= farBehindBytes;
   });

@@ -1,5 +1,6 @@
 import { onceForLastTwo } from '../../base/once.ts';
 import type { Arrivals } from '../../domain/consumer-memory.ts';
+import { slotLane } from '../../domain/lane.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isTransient, logicalSlots } from '../../turn/select.ts';
@@ -79,7 +80,7 @@ function firstConnections(
     const position = known.positions.get(slot);
     const start = starts.get(slot);
     if (position !== undefined && start !== undefined) first.set(slot, { position, start });
-    const isMovedByAgent = view.running.has(`slot:${slot}`) || view.unconfirmed.has(`slot:${slot}`);
+    const isMovedByAgent = view.running.has(slotLane(slot)) || view.unconfirmed.has(slotLane(slot));
     // The catch-up moves a slot at most to its last published position.
     const isBeyondCatchUp = (confirmed.get(slot) ?? Infinity) > (known.formerStatus?.slots.get(slot) ?? 0n);
     const wasRead = confirmed.get(slot) !== position && !isMovedByAgent && isBeyondCatchUp;

@@ -2,6 +2,7 @@ import { onceForEach, onceForEachPair, onceForInputs } from '../../base/once.ts'
 import { currentStatus } from '../../cluster/members.ts';
 import { runningTableSyncs } from '../../cluster/table-syncs.ts';
 import type { Status } from '../../domain/cluster.ts';
+import { slotLane } from '../../domain/lane.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
@@ -93,7 +94,7 @@ function onStandby(
   const wanted = followed.filter((name) => !here.has(name) || slots.get(name)?.made !== false);
   // A copy in creation may not be visible yet.
   const isTouched = (name: string): boolean =>
-    [`slot:${name}`, 'server'].some((lane) => view.running.has(lane) || view.unconfirmed.has(lane));
+    [slotLane(name), 'server' as const].some((lane) => view.running.has(lane) || view.unconfirmed.has(lane));
   return [
     ...wanted,
     ...clusterSlots.filter((name) => here.has(name) || (!followedByName(view).has(name) && isTouched(name))),

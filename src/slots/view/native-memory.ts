@@ -4,6 +4,7 @@ import { withFields } from '../../base/with-fields.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import { slotLane } from '../../domain/lane.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { IdleSlot, IdleSlotMove, NativeMemory, SyncedFrom, SyncedSlotFlaw } from '../../domain/native.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -225,7 +226,7 @@ const isCurrent = onceForEachPair(
 
 /** While one of our own actions uses the slot, it may be active or move. */
 function isUnread(view: View, look: ServerLook, name: string, position: Lsn): boolean {
-  const lane = `slot:${name}`;
+  const lane = slotLane(name);
   if (view.running.has(lane) || view.unconfirmed.has(lane)) return true;
   const slot = findSlot(look, name);
   return slot?.type === 'logical' && !slot.active && slot.confirmedFlushLsn === position;

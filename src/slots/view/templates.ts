@@ -1,4 +1,5 @@
 import { onceForEach } from '../../base/once.ts';
+import { slotLane } from '../../domain/lane.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason, ReasonOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -145,7 +146,7 @@ export function waitsForSnapshot(view: View): boolean {
     const local = findSlot(look, name);
     if (local?.type !== 'logical' || local.synced || !followedByName(view).has(name)) return false;
     // The end of the copy is the proof.
-    return view.running.get(`slot:${name}`)?.action.kind !== 'copy_from_template';
+    return view.running.get(slotLane(name))?.action.kind !== 'copy_from_template';
   });
 }
 

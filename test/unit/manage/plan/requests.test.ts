@@ -150,7 +150,7 @@ test('who waits for a fresh copy is told when its server can not be started, and
   const failed = { ...view, failures: failuresOf([['start_server', failure]]) };
   expect(managedState(failed)).toBe('start failed');
   const action: Action = { kind: 'start_server', plan, term: null };
-  const again = { ...failed, running: new Map([['server', { action, sinceMs: nowMs }]]) };
+  const again = { ...failed, running: new Map([['server' as const, { action, sinceMs: nowMs }]]) };
   expect(managedState(again)).toBe('creating replica');
 });
 

@@ -70,7 +70,7 @@ describe.each([true, false])('the change to pause: %s', (pause) => {
 
   test('is not acknowledged while saving waits for an action on the running server', () => {
     const action = { kind: 'checkpoint' } as Action;
-    const busy = { ...view, running: new Map([['server', { action, sinceMs: view.nowMs }]]) };
+    const busy = { ...view, running: new Map([['server' as const, { action, sinceMs: view.nowMs }]]) };
     expect(kindsOf(busy)).not.toContain('save_config');
     expect(isAcknowledged(busy)).toBe(false);
   });

@@ -50,7 +50,7 @@ const unready = betaWith({
 
 const stopping = (agoMs: number, config: Parameters<typeof leadConfig>[0], over: Pieces = {}): View => {
   const action = { kind: 'stop_server', mode: 'fast', why: { code: 'switchover' } } as const;
-  const running = new Map([['server', { action, sinceMs: nowMs - agoMs }]]);
+  const running = new Map([['server' as const, { action, sinceMs: nowMs - agoMs }]]);
   const lead = { handover: { term } };
   return asked({}, {}, { config: leadConfig(config), lead, local: down(null), view: { running }, ...over });
 };

@@ -9,7 +9,7 @@ const wanted = { slots: [aLogicalSlot({ confirmedFlushLsn: null, active: true })
 const config = aConfig({ slots: new Map([['orders', declared]]) });
 const running = (sinceMs: number) => {
   const action = { kind: 'create_logical_slot', slot: 'orders', database: 'shop', plugin: 'pgoutput', failover: false };
-  return new Map([['slot:orders', { action: action as never, sinceMs }]]);
+  return new Map([['slot:orders' as const, { action: action as never, sinceMs }]]);
 };
 const problemWith = (oldestTransaction: OpenTransaction | null, sinceMs = nowMs - 60_000) =>
   plan(withLook('alpha', { ...wanted, oldestTransaction }, { config, running: running(sinceMs) }))

@@ -148,7 +148,7 @@ describe('a template slot', () => {
       plugin: 'pgoutput',
       target,
     } as const;
-    const copying = { ...view, running: new Map([['slot:sales', { action, sinceMs: nowMs }]]) };
+    const copying = { ...view, running: new Map([['slot:sales' as const, { action, sinceMs: nowMs }]]) };
     expect(actionsOf(copying, 'advance_logical_slot')).toContainEqual(
       expect.objectContaining({ kind: 'advance_logical_slot', slot: shop, target }),
     );
