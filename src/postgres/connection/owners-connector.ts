@@ -18,12 +18,14 @@ interface Request {
   readonly reject: (error: Error) => void;
 }
 
-/** It is given as text, so that it also starts after the package was replaced. The socket is paused, so the child reads nothing from it. */
+/**
+ * It is given as text, so that it also starts after the package was replaced. The socket is paused, so the child reads nothing
+ * from it. Only the channel keeps the child alive, so it ends with its parent.
+ */
 const program = `
 const { Socket } = require('node:net');
 process.seteuid(Number(process.argv[1]));
 process.title = 'slotkeeper connector';
-process.on('disconnect', () => process.exit());
 process.on('message', ({ id, path }) => {
   const socket = new Socket().pause();
   socket.on('error', ({ message, code }) => process.send({ id, error: { message, code } }));
