@@ -155,8 +155,8 @@ function silenceMsAfter({ view, plan: { standsForMs } }: Turn): number {
 /** Whether the agent must look at the server after that action. */
 function touchesServer({ outcome }: Extract<Observation, { kind: 'outcome' }>, view: View): boolean {
   const moved = outcome.kind === 'done' ? movedSlot(outcome.done) : null;
-  // The advance stopped where replay ended, and replay may have gone on.
-  if (moved !== null) return moved.now.position < moved.target || reportsPromptly(view);
+  // The advance stopped where replay ended, and replay may have gone on. Or another process has moved the slot further.
+  if (moved !== null) return moved.now.position !== moved.target || reportsPromptly(view);
   const action = outcome.kind === 'done' ? outcome.done.action : outcome.action;
   return !isConsulLane(laneOf(action)) && !['save_ledger', 'read_remote_slots', 'probe_slot'].includes(action.kind);
 }

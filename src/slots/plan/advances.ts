@@ -9,13 +9,14 @@
 // `restart_lsn` is then ahead of the copy's. So there are two kinds of advances:
 //
 // - A necessary one can move `restart_lsn`, makes the copy ready, or renews the evidence for it (`view/reads.ts`). It never waits
-//   for the allowance. So a copy retains no more WAL or catalog rows than the consumer's slot, however busy the primary is.
+//   for the allowance, nor does the rest of an advance that stopped short. So a copy retains no more WAL or catalog rows than the
+//   consumer's slot did at the replayed position, however busy the primary is.
 // - Any other only moves the confirmed position, and so saves repeated changes after a failover. It is paid from what the necessary
 //   ones leave of the standby's allowance (`view/allowance.ts`). At low rates of WAL that is never exhausted.
 
 import type { ActionOf } from '../../domain/action.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { dueRequest, type FollowedSlot, localLogical } from '../../turn/select.ts';
@@ -52,7 +53,9 @@ export function planAdvances(view: View, look: ServerLook, copied: readonly Foll
       database: copy.database,
       target: followed.position,
     };
+    const unreached = allowanceLeft(view) > 0n ? null : unreachedTarget(view, look, copy);
     if (isSwitchoverDue || isNecessary(view, followed, copy)) intents.push(act(advance));
+    else if (unreached !== null) intents.push(act({ ...advance, target: minLsn(unreached, advance.target) }));
     else optional.push(advance);
   }
   return [...intents, ...withinAllowance(view, optional).map(act)];
@@ -84,6 +87,16 @@ function isPausing({ memory, nowMs }: View, copy: LogicalSlot): boolean {
 
 function isNecessary(view: View, followed: FollowedSlot, copy: LogicalSlot): boolean {
   return mayMoveRestart(view, copy) || startsTooEarly(view, followed) || isReadDue(view, copy);
+}
+
+/**
+ * The target that the last advance stopped short of, if replay has reached it; else null. That advance was one of several steps, or
+ * ended with replay, perhaps just before the record that moves `restart_lsn`. A newer target could be missed again, without end.
+ */
+function unreachedTarget({ memory }: View, look: ServerLook, copy: LogicalSlot): Lsn | null {
+  const last = memory.slots.get(copy.name)?.lastAdvance ?? null;
+  if (last === null || last.reached >= last.target) return null;
+  return hasReplayedTo(look, last.target) ? last.target : null;
 }
 
 /** Those that have waited longest go first. The last one may overdraw the allowance, so that no advance is too long for it. */

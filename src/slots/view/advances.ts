@@ -66,7 +66,9 @@ export function withFinishedAdvances(view: View, outcomes: readonly Extract<Outc
     running.delete(lane);
     unconfirmed.delete(lane);
     if (failures.size > 0) failures.delete(keyOf(done.action));
-    positions.set(name, now);
+    // Another process has moved it, such as its consumer after a promotion. Only a look shows the role and the position together.
+    const isMovedByAnother = isDone('advance_logical_slot', done) && now.position > target;
+    if (!isMovedByAnother) positions.set(name, now);
     const before = slots.get(name) ?? unknownSlot;
     const isRepeated = before.lastAdvance?.reached === now.position;
     const slot = look === null ? undefined : findSlot(look, name);

@@ -127,6 +127,33 @@ describe('an advance that can move restart_lsn', () => {
   });
 });
 
+describe('an advance that stopped short of its target', () => {
+  const view = standby(inDebt);
+  const stoppedAt = (position: bigint, target: bigint) => {
+    const action = { kind: 'advance_logical_slot', slot: 'a', database: 'shop', target } as const;
+    return after(view, [done(action, aPosition(position, { restartLsn: start }), 0, nowMs)]);
+  };
+
+  test('is completed without the allowance, but only to that target', () => {
+    const target = start + 100n * mb;
+    expect(advancesOf(stoppedAt(start + 90n * mb, target))).toMatchObject([{ slot: 'a', target }]);
+    expect(advanced(stoppedAt(target, target))).toEqual([]);
+  });
+
+  test('waits until replay has reached that target', () => {
+    expect(advanced(stoppedAt(start + 90n * mb, start + 151n * mb))).toEqual([]);
+  });
+});
+
+test('a copy is not ahead because its consumer confirmed more after a promotion that no look has shown', () => {
+  const view = standby();
+  const [action] = advancesOf(view);
+  const result = aPosition(action!.target + mb, { restartLsn: start });
+  const { verdicts, memory } = after(view, [done({ ...action!, catchUp: 'standby' }, result, 0, nowMs)]);
+  expect(verdicts.map(({ verdict }) => verdict.kind)).toEqual(['ready', 'ready', 'ready', 'ready']);
+  expect(memory.asStandby?.verdicts).toEqual(verdicts);
+});
+
 describe('the template', () => {
   const name = templateName('shop');
   const template = aLogicalSlot({ name, restartLsn: start, confirmedFlushLsn: start + 1n });
