@@ -9,6 +9,7 @@ import {
   applicationSlots,
   configurationOf,
   runCommand,
+  stallReplication,
   startApplication,
   switchOver,
 } from '../support/role-commands.ts';
@@ -45,16 +46,10 @@ describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, ()
       await appendFile(join(server.dataDir, 'postgresql.conf'), `include_dir = 'conf.d'\n`);
     }
     await application.writer.betweenRows(async () => {
-      for (const { server } of [alpha, gamma]) {
-        await server.untilReplayed(beta.server);
-        await server.alterSystem({ primary_slot_name: 'none' });
-      }
-      await expect
-        .poll(() => beta.server.query(`select from pg_replication_slots where slot_type = 'physical' and active`))
-        .toEqual([]);
+      for (const { server } of [alpha, gamma]) await server.untilReplayed(beta.server);
+      await stallReplication(beta.server);
       for (const id of [1, 2, 3]) await beta.server.query(`insert into notes values (${id})`);
       await beta.server.kill();
-      for (const { name, server } of [alpha, gamma]) await server.alterSystem({ primary_slot_name: name });
       await slotkeeper(alpha, 'promote');
     });
     await untilLeads(cluster(), 'alpha');

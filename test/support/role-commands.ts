@@ -8,6 +8,7 @@ import { Consumer } from '../demo/consumer.ts';
 import { Writer } from '../demo/writer.ts';
 import { type SandboxCluster, type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
 import type { PostgresServer } from '../sandbox/postgres-server.ts';
+import { signalProcess } from '../sandbox/system.ts';
 import { untilReady } from './cluster-state.ts';
 import { type ClusterUnderTest, memberSlots, slotkeeper } from './cluster.ts';
 import { rowsThrough, type RowsThrough } from './rows-through.ts';
@@ -79,6 +80,14 @@ export async function startApplication(cluster: ClusterUnderTest): Promise<Appli
     await consumer.stop();
   };
   return { ...rows, writer, consumer, stop };
+}
+
+/** Suspends the primary's WAL senders, as if the network had stalled. The standbys' copies stay protected. */
+export async function stallReplication(primary: PostgresServer): Promise<void> {
+  const senders = await primary.query<{ pid: number }>(
+    `select active_pid as pid from pg_replication_slots where slot_type = 'physical' and active`,
+  );
+  for (const { pid } of senders) signalProcess(pid, 'SIGSTOP');
 }
 
 /** The commands of a planned switchover, back to back. */

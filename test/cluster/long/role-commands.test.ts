@@ -13,6 +13,7 @@ import {
   applicationSlots,
   configurationOf,
   runCommand,
+  stallReplication,
   startApplication,
   switchOver,
 } from '../../support/role-commands.ts';
@@ -49,12 +50,9 @@ describe.each(majorsOr([15, 18]))('on PostgreSQL %i', { timeout: 20 * timeoutMs 
     await application.writer.betweenRows(async () => {
       await next.server.untilReplayed(former.server);
       await application.untilAllArrived();
-      await next.server.alterSystem({ primary_slot_name: 'none' });
-      const active = `select from pg_replication_slots where slot_type = 'physical' and active`;
-      await expect.poll(() => former.server.query(active), { timeout: timeoutMs }).toEqual([]);
+      await stallReplication(former.server);
       await former.server.query('insert into notes values (1)');
       await former.server.kill();
-      await next.server.alterSystem({ primary_slot_name: next.name });
       await slotkeeper(next, 'promote');
     });
     primary = next.name;
