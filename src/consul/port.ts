@@ -132,6 +132,7 @@ export type CheckSpec =
       readonly deregisterAfterSeconds: number | null;
       /** Until the first request; absent = critical. */
       readonly initialStatus?: CheckStatus;
+      readonly notes?: string;
     }
   | {
       readonly kind: 'ttl';

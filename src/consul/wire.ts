@@ -213,6 +213,7 @@ function checkBody(check: CheckSpec): object {
     };
   return {
     CheckID: check.id,
+    Notes: check.notes,
     Name: check.name,
     HTTP: check.url,
     Method: check.method,

@@ -76,12 +76,13 @@ export function serviceReporter(
 
   // While the status stays the same, Consul keeps new text from the catalog for minutes (check_update_interval). A changed
   // definition is copied at once, with the text. A registration keeps the status of the existing checks.
+  // The role check must change too. Consul takes an unchanged check for copied, even if its new status has not been copied yet.
   const publishText = async (spec: ServiceSpec, { output }: CheckState, signal: AbortSignal): Promise<void> => {
     if (published.get(spec.id) === output) return;
     published.delete(spec.id);
     revision += 1;
     const notes = `The health of the ${service.checksOwnSlots === true ? 'slots' : 'cluster'} is the status of the service ${named(monitoring ?? service).name}. Revision ${revision}.`;
-    const checks = spec.checks.map((each) => (each.kind === 'ttl' ? { ...each, notes } : each));
+    const checks = spec.checks.map((each) => ({ ...each, notes }));
     await consul.registerService({ ...spec, checks }, signal);
     published.set(spec.id, output);
   };

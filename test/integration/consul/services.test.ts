@@ -95,6 +95,17 @@ test.each(['warning', 'critical'] as const)('slots that are %s do not hide the d
   await untilRouted();
 });
 
+test('a new text changes the role check too, so that Consul copies its status to the catalog', async () => {
+  const roleCheck = async () => (await serviceChecks(server, 'demo')).find(({ CheckID }) => CheckID === 'demo/a:role');
+  const services = serviceReporter(consul, service);
+  await services.register(primary, never);
+  await untilRouted();
+  const before = await roleCheck();
+  await services.report({ ...lost, output: 'audit: lost' }, never);
+  await expect.poll(roleCheck, waiting).not.toEqual(before);
+  await untilRouted();
+});
+
 test("on request, the check of <scope> has the status of the member's slots, but not the cluster's", async () => {
   const services = serviceReporter(consul, { ...service, hasSlotsStatus: true });
   await services.register({ ...primary, slots: { ...lost, slotsStatus: 'passing' } }, never);
