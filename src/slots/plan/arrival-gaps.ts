@@ -1,5 +1,6 @@
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Arrival } from '../../domain/consumer-memory.ts';
+import { isProved } from '../../domain/loss.ts';
 import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import type { Gap } from '../../domain/slot.ts';
@@ -35,17 +36,15 @@ export function arrivalGaps(view: View, look: ServerLook): readonly Gap[] {
   const writableFrom = opened?.writableFrom ?? beginningOf(view.local, look) ?? 0n;
   const why =
     'its consumer resumed at a position that it had not received from this server, and skipped the commits before it';
-  const isRecorded = ({ slot, from, to }: Gap): boolean =>
-    entries.some(({ gaps }) =>
-      gaps.some((gap) => gap.slot === slot && (gap.to === to || (gap.from <= from && (gap.to ?? 0n) > (to ?? 0n)))),
-    );
+  const proved = entries.flatMap(({ gaps }) => gaps).filter(isProved);
+  const isRecorded = (wanted: BoundedGap): boolean => proved.some((gap) => covers(gap, wanted));
   // After a promotion by another tool, a consumer that was known to be ahead has its gap already, if the skip has passed it.
   const passed = (arrivals.formerStatus === null ? null : furthestRead(arrivals.formerStatus)) ?? 0n;
   const isForeseen = (slot: string, start: Lsn): boolean =>
     start <= passed && (view.memory.positions.skipped.get(slot)?.read ?? 0n) > writableFrom;
   // A consumer may have stayed away for several failovers. Its gap then begins at the first of them.
   const arrived = new Map([...arrivals.ahead, ...arrivals.first]);
-  const gaps = new Map<string, Gap & { readonly to: Lsn }>();
+  const gaps = new Map<string, BoundedGap>();
   const add = (opening: Lsn, [slot, { position, start }]: readonly [string, Arrival]): void => {
     const key = `${slot} ${start}`;
     if (!gaps.has(key)) gaps.set(key, { slot, from: maxLsn(position, opening), to: start, why });
@@ -55,6 +54,13 @@ export function arrivalGaps(view: View, look: ServerLook): readonly Gap[] {
       add(entry.writableFrom ?? writableFrom, arrival);
   for (const arrival of arrivals.ahead) add(writableFrom, arrival);
   return [...gaps.values()].filter((gap) => gap.from < gap.to && !isRecorded(gap) && !isForeseen(gap.slot, gap.to));
+}
+
+type BoundedGap = Gap & { readonly to: Lsn };
+
+function covers(recorded: Gap, { slot, from, to }: BoundedGap): boolean {
+  if (recorded.slot !== slot || recorded.to === null) return false;
+  return recorded.to === to || (recorded.from <= from && recorded.to > to);
 }
 
 /** The entry of a promotion, with what the consumers' start positions show about the former primary. */

@@ -12,7 +12,11 @@ const reasons = {
   unknown: 'could not verify that nothing committed before the WAL skip was complete',
 } as const;
 
-/** The gaps of a write barrier that did not hold. Any consumer may be ahead of its published position, so every slot gets one (S9.10). */
+/**
+ * The gaps of a write barrier that did not hold (S9.10). Any consumer may be ahead of its published position, so every slot gets
+ * one. A commit in the window harms only a consumer that was ahead, so the gap is unproved for the others. If one of them resumes
+ * beyond the branch point after all, `arrival-gaps.ts` records the proof.
+ */
 export function windowGaps(view: View, look: ServerLook): readonly Gap[] {
   // Of a promotion by another tool, long ago perhaps, only a commit is evidence. Its slots are recorded as unverified.
   const inherited = (inheritedWindows(view, look) ?? []).filter(
@@ -22,11 +26,23 @@ export function windowGaps(view: View, look: ServerLook): readonly Gap[] {
   return windows.flatMap(({ from, beyond: to, slots, commits }) => {
     if (commits === undefined || commits === 'none') return [];
     const promoted = new Set(slots);
-    const doubt = commits === 'unknown' ? ({ isUnproved: true } as const) : {};
     return followedOnPrimary(view, look)
       .filter(({ name }) => promoted.has(name))
-      .map(({ name: slot }) => ({ slot, from, to, why: reasons[commits], ...doubt }));
+      .map(({ name: slot }): Gap => {
+        const gap = { slot, from, to, why: reasons[commits] };
+        const isProved = commits === 'some' && wasPublishedBeyond(view, look, slot, from);
+        return isProved ? gap : { ...gap, isUnproved: true };
+      });
   });
+}
+
+/** Whether a former primary has published that the slot's consumer read beyond this branch point. */
+function wasPublishedBeyond({ memory }: View, look: ServerLook, slot: string, branch: Lsn): boolean {
+  const { promotion, lastStatus } = memory;
+  const isOfFormer = lastStatus?.extras != null && lastStatus.extras.timeline < look.timeline;
+  const published = isOfFormer ? lastStatus.slots : promotion?.before.published;
+  const position = published?.get(slot);
+  return position !== undefined && position > branch;
 }
 
 /** Checks the windows that earlier successors have left unchecked (S9.17). */

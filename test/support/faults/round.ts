@@ -57,7 +57,7 @@ export async function play(
 export interface Ordeal {
   readonly name: Pick<FaultFigures, 'phase' | 'fault'>;
   readonly exclusive: Acceptance;
-  /** Whether a fault can hit a member during its promotion. */
+  /** Whether a fault can hit a member during its promotion, and so end the write barrier early. */
   readonly hitsPromotion: boolean;
   /** Resolves to when it began, once it is over. */
   readonly happen: () => Promise<number>;
@@ -78,8 +78,7 @@ export async function endure(
   referee.expect({
     required: ['oneWritable', 'rowsKept', 'missesRecorded'],
     lostRows: 0,
-    gapsIn: [],
-    endsBarrier: ordeal.hitsPromotion,
+    gapsIn: ordeal.hitsPromotion ? ['orders'] : [],
     withoutWritesMs: recoveryMs,
     catchUpMs: recoveryMs,
   });

@@ -11,6 +11,8 @@ export interface WritableRun {
   readonly firstAnsweredAtMs: number;
   /** The server was writable at this time or later. */
   readonly lastRequestedAtMs: number;
+  /** The position of the first write that the witness committed; absent if it does not write. */
+  readonly firstWrite?: Lsn | undefined;
 }
 
 /** A row whose COMMIT has returned. */
@@ -120,8 +122,6 @@ export interface Allowance {
   readonly lostRows?: number;
   /** The only slots that the scenario can damage: a gap in any other is false. If absent, only the consumers' rows decide. */
   readonly gapsIn?: readonly string[];
-  /** The scenario can end a write barrier early. A gap is then recorded whether or not a consumer was ahead. */
-  readonly endsBarrier?: boolean;
   /** How much later than predicted a takeover may come; 5 s by default. */
   readonly takeoverSlackMs?: number;
 }

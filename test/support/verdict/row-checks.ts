@@ -1,3 +1,4 @@
+import { isProved } from '../../../src/domain/loss.ts';
 import { formatLsn } from '../../../src/domain/lsn.ts';
 import type { Gap } from '../../../src/domain/slot.ts';
 import type { AcknowledgedRow, Allowance, ConsumerEvidence, Evidence } from './evidence.ts';
@@ -37,22 +38,24 @@ export function checkMissesRecorded(evidence: Evidence): Finding {
   return worstOf(parts, 'no consumer was observed');
 }
 
-export function checkNoFalseGap(evidence: Evidence, { gapsIn, endsBarrier }: Allowance): Finding {
+export function checkNoFalseGap(evidence: Evidence, { gapsIn }: Allowance): Finding {
   if (evidence.gaps === undefined) return notChecked(noHistory);
   if (evidence.gaps.length === 0) return passed('no gap is recorded');
   const deliveries = deliveriesOf(evidence);
   const parts = evidence.gaps.map((gap): Finding => {
     const end = gap.to === null ? '' : ` to ${formatLsn(gap.to)}`;
     const name = `the gap of ${gap.slot} from ${formatLsn(gap.from)}${end} (${gap.why})`;
-    if (endsBarrier === true && gap.why.includes('before the WAL skip was complete'))
-      return notChecked(`${name} is a precaution`);
     if (gapsIn?.includes(gap.slot) === false) return failed(`${name} has no cause in the scenario`);
     const own = deliveries.filter(({ slot }) => slot === gap.slot);
     // A gap begins at the last position that was published, so it may also contain rows that were delivered.
     const missing = own.flatMap((delivery) => delivery.missing).filter((row) => mayLieIn(row, gap));
     if (missing.some(({ commit }) => commit !== undefined)) return passed(`${name} contains missing rows`);
-    return missing.length === 0 &&
-      own.some(({ due, lastRow }) => lastRow === undefined && due.some((row) => liesIn(row, gap)))
+    const hasWrite = hasWitnessedWrite(evidence, gap);
+    // A bounded gap that is unproved claims only that something was committed in its range.
+    if (hasWrite && !isProved(gap)) return passed(`${name} is unproved, and contains a commit`);
+    const isDelivered = ({ due, lastRow }: Delivery): boolean =>
+      lastRow === undefined && (hasWrite || due.some((row) => liesIn(row, gap)));
+    return missing.length === 0 && own.some(isDelivered)
       ? failed(`the consumer received every row in ${name}`)
       : notChecked(`no row of a consumer is known to lie in ${name}`);
   });
@@ -86,6 +89,10 @@ function deliveriesOf({ tables = [] }: Evidence): readonly Delivery[] {
       return { ...consumer, due, missing: due.filter(({ id }) => !received.has(id)), rolledBack };
     });
   });
+}
+
+function hasWitnessedWrite({ runs = [] }: Evidence, { from, to }: Gap): boolean {
+  return to !== null && runs.some(({ firstWrite }) => firstWrite !== undefined && firstWrite > from && firstWrite < to);
 }
 
 function mayLieIn({ commit }: AcknowledgedRow, gap: Gap): boolean {

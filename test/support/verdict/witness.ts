@@ -1,5 +1,6 @@
 import pg from 'pg';
 import { setTimeout as delay } from 'node:timers/promises';
+import { parseLsn } from '../../../src/domain/lsn.ts';
 import { tableSyncSlotPattern } from '../../../src/domain/slot.ts';
 import { isTemplateName } from '../../../src/domain/template.ts';
 import type { PostgresServer } from '../../sandbox/postgres-server.ts';
@@ -27,9 +28,15 @@ const writesEveryMs = isCiSelection ? 20 : 5;
 const writing = {
   everyMs: writesEveryMs,
   reconnectMs: writesEveryMs,
-  query: `select case when pg_is_in_recovery() then false else pg_logical_emit_message(true, 'witness', '') is not null end
-            as writable, pg_postmaster_start_time()::text as started`,
+  query: `select written is not null as writable, written::text, pg_postmaster_start_time()::text as started
+            from (select case when not pg_is_in_recovery() then pg_logical_emit_message(true, 'witness', '') end) as s (written)`,
 };
+
+interface Answer {
+  readonly writable: boolean;
+  readonly written?: string | null;
+  readonly started: string;
+}
 
 const slotsEveryMs = 1_000;
 const slotsQuery = `select slot_name::text as name from pg_replication_slots s
@@ -45,7 +52,7 @@ export type SlotListener = (server: string, slots: readonly string[]) => void;
  */
 export class Witness {
   readonly probe: Probe;
-  readonly #runs: { server: string; firstAnsweredAtMs: number; lastRequestedAtMs: number }[] = [];
+  readonly #runs: (WritableRun & { lastRequestedAtMs: number })[] = [];
   readonly #stop = new AbortController();
 
   readonly #onSlots: SlotListener;
@@ -86,7 +93,7 @@ export class Witness {
         for (;;) {
           const requestedAtMs = performance.now();
           // No timeout: the answer of a frozen server counts by the times of the request and the answer.
-          const [row] = (await client.query<{ writable: boolean; started: string }>(query)).rows;
+          const [row] = (await client.query<Answer>(query)).rows;
           const started: string | null = row?.writable === true ? row.started : null;
           const run = started === open ? this.#runs.findLast((each) => each.server === server.name) : undefined;
           open = started;
@@ -96,6 +103,7 @@ export class Witness {
               server: server.name,
               firstAnsweredAtMs: performance.now(),
               lastRequestedAtMs: requestedAtMs,
+              firstWrite: parseLsn(row?.written ?? ''),
             });
           if (started !== null && (run === undefined || requestedAtMs - slotsReadAtMs >= slotsEveryMs)) {
             slotsReadAtMs = requestedAtMs;

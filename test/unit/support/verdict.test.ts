@@ -18,7 +18,8 @@ const run = (server: string, firstAnsweredAtMs: number, lastRequestedAtMs: numbe
   lastRequestedAtMs,
 });
 const gap = (from: bigint, to: bigint | null, slot = 'cdc'): Gap => ({ slot, from, to, why: 'lost' });
-const earlyCommit: Gap = { ...gap(1n, 2n), why: 'a transaction committed before the WAL skip was complete' };
+const doubt: Gap = { ...gap(1n, 5n), isUnproved: true };
+const wroteAt = (firstWrite: bigint): Evidence => ({ runs: [{ ...run('a', 0, 1), firstWrite }] });
 const writes = (...acceptedAtMs: number[]): Evidence => ({ writes: [{ fromMs: 0, toMs: 30, acceptedAtMs }] });
 
 /** Row n is committed between the positions 10n and 10n + 5. */
@@ -108,8 +109,10 @@ const cases: Record<Check, readonly (readonly [Finding['result'], string, Eviden
     ['failed', 'a gap that was delivered', rows(all, [gap(10n, null)])],
     ['failed', 'a false gap beside a true one', rows([1, 2, 4], [gap(10n, 15n), gap(30n, 35n)])],
     ['failed', 'an unexpected gap', { gaps: [gap(1n, 2n)] }, { gapsIn: [] }],
-    ['failed', 'a barrier that ended unexpectedly', { gaps: [earlyCommit] }, { gapsIn: [] }],
-    ['not_checked', 'a barrier that was ended', { gaps: [earlyCommit] }, { gapsIn: [], endsBarrier: true }],
+    ['failed', 'a barrier that ended unexpectedly', { ...rows(all, [doubt]), ...wroteAt(2n) }, { gapsIn: [] }],
+    ['passed', 'an unproved gap with a commit', { ...rows(all, [doubt]), ...wroteAt(2n) }],
+    ['not_checked', 'an unproved gap before the first commit', { ...rows(all, [doubt]), ...wroteAt(6n) }],
+    ['failed', 'a proved gap whose commit harmed no consumer', { ...rows(all, [gap(1n, 5n)]), ...wroteAt(2n) }],
     ['not_checked', 'a gap without rows', rows(all, [gap(16n, 19n)]), { gapsIn: ['cdc'] }],
   ],
   undoneRecorded: [

@@ -70,6 +70,20 @@ test('a promotion is unverified if the former primary wrote past its ceiling', (
   expect(wantedSlotHistory(view)?.at(-1)?.unverified).toEqual(entry.unverified);
 });
 
+test.each([
+  ['proved if its consumer had read beyond the branch point', branch + 1n, 'some', undefined],
+  ['unproved if its consumer is not known to have been ahead', branch, 'some', true],
+  ['unproved if the window could not be read', branch + 1n, 'unknown', true],
+] as const)('the gap of a failed write barrier is %s', (_name, published, commits, isUnproved) => {
+  const keys = someKeys({ status: statusKey({}, { slots: new Map([['orders', published]]) }) });
+  const skipWindow = { from: branch, beyond: 0x8000n, slots: ['orders'], commits };
+  const view = after(aView('beta'), [{ kind: 'keys', keys }, seen(aPrimaryLook({ timeline: 2, skipWindow })), history]);
+  const gap = wantedSlotHistory(view)!
+    .at(-1)!
+    .gaps.find(({ to }) => to === skipWindow.beyond)!;
+  expect(gap.isUnproved).toBe(isUnproved);
+});
+
 test('the new leader keeps the former status, and delays its exit, until the promotion is recorded', () => {
   const promoted = after(aView('beta'), [recorded(), seen(aPrimaryLook({ timeline: 2 })), history]);
   expect([isStatusEvidence(promoted), owesPromotion(promoted)]).toEqual([true, true]);
@@ -243,6 +257,16 @@ describe('a consumer that arrives at the new primary', () => {
   const leading = (steps: readonly Undated[], known = entry): View =>
     after(aView('alpha'), [recorded(known), poll(null), history, ...steps]);
   const gapsOf = (view: View) => arrivalGaps(view, view.local.look!);
+
+  test('within the window of a failed write barrier turns an unproved gap into a proved one', () => {
+    const window = { slot: 'orders', from: branch, to: 0x8000n, why: 'a commit' };
+    const opened = { ...entry, writableFrom: branch };
+    const afterDoubt = leading([poll(0x6000n)], { ...opened, gaps: [{ ...window, isUnproved: true }] });
+    expect(gapsOf(afterDoubt)).toEqual([
+      { slot: 'orders', from: branch, to: 0x6000n, why: expect.any(String) as string },
+    ]);
+    expect(gapsOf(leading([poll(0x6000n)], { ...opened, gaps: [window] }))).toEqual([]);
+  });
 
   test.each<[string, readonly Undated[], bigint]>([
     ['the WAL has passed its position', [poll(0x9000n, 0x9800n)], 0x9000n],
