@@ -158,10 +158,11 @@ function decideHint(
   rivals: readonly KnownServer[],
 ): Hint {
   const running = rivals.filter(({ state, role }) => state === 'running' && role === 'primary');
-  if (running.length > 0) {
-    const stops = running.map(({ name }) => step.stopPrimary(name, null));
+  const stops = running.map(({ name }) => step.stopPrimary(name, null));
+  if (server === null && running.length > 1)
+    return hint`keep only the one that clients write to: ${joined(stops, ', or ')}`;
+  if (running.length > 0)
     return hint`${joined(stops, ' and ')}, because the cluster has had a later timeline. If that is lost for good, run \`slotkeeper explain older_timeline\` instead`;
-  }
   if (server === null) {
     const last = inProse(lastLeaderIn(keys) ?? 'the last leader');
     return hint`bring back ${last}, which alone has the latest timeline. If it is lost, ${whichToKeep(rivals)}`;

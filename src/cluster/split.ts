@@ -76,5 +76,7 @@ export function whichToStop(
     return hint`${stopAllBut(name)}; if clients have written there, copy its data directory before you do anything else`;
   if (kept === latestAmong(servers))
     return hint`${inProse(name)} was promoted (timeline ${String(timeline)}), and only it has the writes that it has accepted since; ${stopAllBut(name)}, and copy its data directory, because clients may have written there too`;
-  return hint`if the server of ${inProse(name)} still runs, ${stopAllBut(name)}; if clients write there, ${stop(name)} instead`;
+  // Two promotions can yield the same timeline number, and the first one's key may have outlived its host.
+  const first = `check the server of ${inProse(name)} first, and stop nothing if it is down, because its key expires by itself`;
+  return hint`${first}. If it runs, ${stopAllBut(name)}; if clients write there, ${stop(name)} instead`;
 }

@@ -5,6 +5,7 @@ import { assess } from '../../../src/cluster/assessment.ts';
 import { impossibleBecause } from '../../../src/cluster/handover-refusal.ts';
 import { type Asked, rankingIn } from '../../../src/cluster/known-servers.ts';
 import { promotionCost } from '../../../src/cluster/promotion-cost.ts';
+import { vacancyHint } from '../../../src/cluster/ranking-words.ts';
 import { stoppedServerHint } from '../../../src/cluster/way-back.ts';
 import { decodeMember, encodeMember } from '../../../src/consul/codec/member.ts';
 import type { ClusterKeys, Member, MemberExtras } from '../../../src/domain/cluster.ts';
@@ -128,6 +129,16 @@ describe('a primary that is shown to run is kept', () => {
     };
     expect(refusalAfter('primary')).toMatch(/^failover is not possible: alpha is running as the primary/);
     expect(refusalAfter('none')).toBeNull();
+  });
+
+  test('and of two without agents, the operator chooses one', () => {
+    const keys = keysOf(
+      { beta: hearing('primary'), delta: hearing('primary', 'gamma') },
+      { leaderHistory: led(['alpha', 1]), roster: aKey(new Map([['gamma', { connUrl: null, lastSeenWallMs: null }]])) },
+    );
+    expect(textOf(vacancyHint(keys, rankingIn(keys)))).toMatch(
+      /^keep only the one .* on alpha.*, or stop PostgreSQL on gamma/,
+    );
   });
 
   test('unless the cluster has had a later timeline', () => {

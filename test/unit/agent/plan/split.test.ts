@@ -10,7 +10,7 @@ const keys = someKeys({ members: new Map([primary('alpha'), primary('beta')]) })
 
 test('where another program leads, the server stays to which clients write', () => {
   expect(textOf(splitIn(keys)?.fix ?? null)).toMatch(
-    /^if the server of alpha still runs, stop PostgreSQL on beta.*; if clients write there, stop PostgreSQL on alpha.* instead/,
+    /^check the server of alpha first, and stop nothing if it is down.*If it runs, stop PostgreSQL on beta.*; if clients write there, stop PostgreSQL on alpha.* instead/,
   );
 });
 
