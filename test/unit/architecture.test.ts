@@ -154,6 +154,15 @@ describe('who imports whom', () => {
     expect(asking.map(({ name }) => name)).toEqual([]);
   });
 
+  test('slots/ reads the memory of ha: manage only through turn/lead-facts.ts', () => {
+    // `config.lead` is part of the cluster configuration, and may be read.
+    const direct = /\bmemory[?!]?\.lead\b|\bmemory: \{[^}]*\blead\b|\blead\b[^{}]*\}(: Memory\b| = [\w.]*\bmemory\b)/;
+    const reading = under('slots').filter(
+      ({ text, imports }) => direct.test(text) || imports.includes('src/turn/lead-state.ts'),
+    );
+    expect(reading.map(({ name }) => name)).toEqual([]);
+  });
+
   test('no file needs another one that needs it', () => {
     const neededBy = (name: string): ReadonlySet<string> => {
       const found = new Set<string>();

@@ -6,6 +6,7 @@ import { positionOf, type ServerLook } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
 import { toldPosition } from '../../turn/failsafe-acceptance.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
+import { failsafePositionOf } from '../../turn/lead-facts.ts';
 import {
   configOf,
   findSlot,
@@ -182,6 +183,6 @@ function targetOf(view: View, look: ServerLook, name: string): Lsn | null {
  */
 function toldByMember(memory: Memory, [name, { value }]: NamedMember): Lsn | null {
   const inKey = value?.replayLsn ?? value?.xlogLocation ?? null;
-  const answered = memory.lead.failsafe.agreement?.positions.get(name) ?? null;
+  const answered = failsafePositionOf(memory, name);
   return inKey === null || answered === null ? (answered ?? inKey) : maxLsn(inKey, answered);
 }

@@ -5,6 +5,7 @@ import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Undone } from '../../domain/slot.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
+import { remoteTimelineSwitches } from '../../turn/lead-facts.ts';
 import { beginningOf, branchPoint } from '../../turn/select.ts';
 import type { Promotion, View } from '../../turn/view.ts';
 import { furthestRead } from '../view/positions.ts';
@@ -57,7 +58,7 @@ export function formerPrimaryReport(view: View): FormerPrimaryReport | null {
   const { timeline, end, read, idle } = asPrimary;
   if (lastSlotHistory.some((entry) => withReport(view, entry, asPrimary) !== entry))
     return { timeline, end, read, idle };
-  const branch = endOfTimeline(view.memory.lead.data.remoteLine?.line.switches ?? [], timeline);
+  const branch = endOfTimeline(remoteTimelineSwitches(view.memory), timeline);
   if (branch === null || !asPrimary.isFinal) return null;
   const report = { timeline, end, read, idle, branch };
   return entryOfOtherSite(view, report) === null ? null : report;

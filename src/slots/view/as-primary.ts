@@ -2,6 +2,7 @@ import type { AsPrimary } from '../../domain/consumer-memory.ts';
 import type { DiskState, TermOnDisk } from '../../domain/disk.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { termOnDisk } from '../../turn/lead-facts.ts';
 import { branchPoint, logicalSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { confirmedPositions } from './arrivals.ts';
@@ -15,7 +16,7 @@ export function asPrimaryAfterLook(view: View, look: ServerLook): AsPrimary | nu
   if (look.role === 'primary') return whileRunning(view, look);
   if (known?.end != null) return known;
   const isSameData = known?.polled != null && sharesSlot(known.polled.look, look);
-  const timeline = isSameData ? known.timeline : timelineOfTerm(view, view.memory.lead.data.writtenUnder);
+  const timeline = isSameData ? known.timeline : timelineOfTerm(view, termOnDisk(view.memory));
   // A backup of this member has its term, too, but neither its slots nor all of its WAL.
   const isComplete = look.receiver?.status !== 'streaming' && logicalSlots(look).length > 0;
   if (timeline === look.timeline && isComplete && look.replayedLsn !== null)

@@ -3,6 +3,7 @@ import type { Status } from '../../domain/cluster.ts';
 import { type Lsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { SkipWindow } from '../../domain/wal-skip.ts';
+import { failsafeCeilingAuthor } from '../../turn/lead-facts.ts';
 import type { View } from '../../turn/view.ts';
 import { furthestRead, readOfLeader } from './positions.ts';
 import { mayHaveBegun, presentSuccession, readBefore, type Succession, successionAt } from './successors.ts';
@@ -54,9 +55,9 @@ export function inheritedWindows(view: View, look: ServerLook): readonly Inherit
  * it, or if the leader has published its final position since. The successor then had no reason to skip that far.
  */
 function readUntil(view: View, status: Status, { earlier, own }: Succession): Lsn {
-  const { ceilingOf } = view.memory.lead.failsafe;
+  const author = failsafeCeilingAuthor(view.memory);
   const isFinal = (status.extras?.ceiling ?? Infinity) <= status.optime;
-  const isOfEarlier = earlier.some(({ member }) => member === ceilingOf);
-  const counts = isOfEarlier || (!isFinal && ceilingOf !== own?.member);
+  const isOfEarlier = earlier.some(({ member }) => member === author);
+  const counts = isOfEarlier || (!isFinal && author !== own?.member);
   return (counts ? readOfLeader(view, status) : furthestRead(status)) ?? 0n;
 }

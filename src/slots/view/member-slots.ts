@@ -1,6 +1,6 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
-import type { LeadMemory } from '../../turn/lead-state.ts';
+import { keptMemberSlots } from '../../turn/lead-facts.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, holdsLeader } from '../../turn/select.ts';
 import type { ConsulView, View } from '../../turn/view.ts';
@@ -16,7 +16,7 @@ export function retainedSlots(view: View): readonly string[] {
   const { slots, lead } = config;
   if (!hasMemberSlots(view) || lead.memberSlotsTtl === 0) return [];
   const own = view.self.tags.nostream ? [] : [memberSlotIn(view.consul.keys, view.self.name)];
-  return [...new Set([...view.memory.lead.memberSlots.keys(), ...own])]
+  return [...new Set([...keptMemberSlots(view.memory).keys(), ...own])]
     .filter((name) => slots.get(name)?.type !== 'physical')
     .sort();
 }
@@ -25,8 +25,8 @@ export function retainedSlots(view: View): readonly string[] {
  * The member slots to keep: those of present members, and for `member_slots_ttl` those of missing ones. Only the leader measures
  * that time; the others follow its list.
  */
-export function memberSlotsAfter(view: View): LeadMemory['memberSlots'] {
-  const before = view.memory.lead.memberSlots;
+export function memberSlotsAfter(view: View): ReadonlyMap<string, number> {
+  const before = keptMemberSlots(view.memory);
   const keptMs = (configOf(view)?.lead.memberSlotsTtl ?? Infinity) * 1_000;
   const own = memberSlotIn(view.consul.keys, view.self.name);
   // A new leader measures the time anew, since the list comes from another leader or an earlier run.

@@ -1,6 +1,7 @@
 import { onceForEach } from '../../base/once.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { keptMemberSlots } from '../../turn/lead-facts.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, followedByName, freshLook, holdsLeader } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -25,7 +26,7 @@ export const wantedPhysicalSlots = onceForEach((view: View): ReadonlyMap<string,
     for (const [slot, use] of membersSlots(view)) {
       if (use === 'here' || (isKept && !isLast)) wanted.set(slot, use);
     }
-    for (const slot of view.memory.lead.memberSlots.keys())
+    for (const slot of keptMemberSlots(view.memory).keys())
       if (isKept && !isLast && !wanted.has(slot)) wanted.set(slot, 'unknown');
   }
   for (const slot of declaredPhysicalNames(configOf(view)))

@@ -33,6 +33,7 @@ import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import type { SkipTarget } from '../../domain/skip-target.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { leastAheadBytes, mostAheadBytes } from '../../domain/wal-skip.ts';
+import { failsafeCeiling, remotePrimaryAnswer } from '../../turn/lead-facts.ts';
 import { freshLook, logicalSlots } from '../../turn/select.ts';
 import { leaseMs, longestLeaseMs } from '../../turn/tenure.ts';
 import type { Failure, Promotion, View } from '../../turn/view.ts';
@@ -76,7 +77,7 @@ export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
 
 /** The same with what that leader has reported to this member while it had no Consul. */
 export function readOfLeader({ memory }: View, status: Status | null): Lsn | null {
-  const reported = memory.lead.failsafe.ceiling;
+  const reported = failsafeCeiling(memory);
   const published = status === null ? null : furthestRead(status);
   if (reported === null || published === null) return reported ?? published;
   return maxLsn(reported, published);
@@ -235,7 +236,7 @@ export function readBeyond({ before }: Promotion, end: Lsn | null = before.reach
 /** How far consumers of the other site may have read by now; null = this cluster does not follow that site's slots. */
 export function estimatedBeyond({ memory, nowWallMs }: View): Lsn | null {
   const status = memory.lastStatus;
-  return status === null ? null : boundOfSite(status, nowWallMs, memory.lead.data.remoteSlots?.atWallMs);
+  return status === null ? null : boundOfSite(status, nowWallMs, remotePrimaryAnswer(memory)?.atWallMs);
 }
 
 /** The position of `promote-cluster --beyond`. It applies until the promoted server has published its own timeline. */

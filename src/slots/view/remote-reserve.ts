@@ -1,6 +1,7 @@
 import { minLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import { reserveWithSkip, type WalReserve } from '../../domain/wal-skip.ts';
+import { remotePrimaryAnswer } from '../../turn/lead-facts.ts';
 import type { View } from '../../turn/view.ts';
 
 /** After a long silence most of the distance is written WAL, which the operator's limit is meant to bound. */
@@ -12,7 +13,7 @@ const mostSkippedBytes = 2n ** 30n;
  */
 export function remoteReserve({ memory }: View, look: ServerLook): WalReserve | undefined {
   const { remote, walReserve: published } = memory.lastStatus?.extras ?? {};
-  const answer = memory.lead.data.remoteSlots?.slots;
+  const answer = remotePrimaryAnswer(memory)?.slots;
   if (answer === undefined || remote?.timeline == null) return published;
   if (answer.timeline <= remote.timeline) {
     const until = published?.until ?? 0n;

@@ -17,7 +17,7 @@ import { matchesFilter } from '../../domain/slot-filter.ts';
 import { tableSyncSlotPattern } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { type Xid, xidPrecedes } from '../../domain/xid.ts';
-import type { DataMemory } from '../../turn/lead-state.ts';
+import { remotePrimaryAnswer, remoteStandbyAnswer } from '../../turn/lead-facts.ts';
 import { configOf, isIgnored, physicalSlots } from '../../turn/select.ts';
 import { heldTerm } from '../../turn/tenure.ts';
 import type { View } from '../../turn/view.ts';
@@ -102,7 +102,7 @@ export function retiringRemoteSlots(view: View): ReadonlyMap<string, Retirement>
 export function toldOtherSite(view: View, look: ServerLook): RemoteReport | null {
   const read = validAnswer(view, look);
   const last = read === null ? (view.memory.lastStatus?.extras?.otherSite ?? null) : reportOf(read);
-  return last === null && view.memory.lead.data.remoteStandby === null ? null : nowOf(view, last ?? unheard);
+  return last === null && remoteStandbyAnswer(view.memory) === null ? null : nowOf(view, last ?? unheard);
 }
 
 function reportOfSlot(slot: RemoteSlot, incarnation: Lsn): LogicalSlotReport {
@@ -128,7 +128,7 @@ function reportOfSlot(slot: RemoteSlot, incarnation: Lsn): LogicalSlotReport {
  * follow.
  */
 function validAnswer(view: View, look: ServerLook): RemoteSlotsMemory | null {
-  const read = view.memory.lead.data.remoteSlots;
+  const read = remotePrimaryAnswer(view.memory);
   const term = heldTerm(view);
   return term !== null && read?.term === term && read.slots.timeline === look.timeline ? read : null;
 }
@@ -155,7 +155,7 @@ export function remoteReportOf(view: View, look: ServerLook): RemoteReport | nul
 
 /** A demoted server still has WAL that did not arrive here before it was demoted. */
 function nowOf(view: View, remote: RemoteReport): RemoteReport {
-  const { remoteStandby: standby } = view.memory.lead.data;
+  const standby = remoteStandbyAnswer(view.memory);
   if (standby === null) return { ...remote, isDemoted: false };
   const atWallMs = remote.atWallMs === 0 ? 0 : standby.atWallMs;
   return { ...remote, end: maxLsn(remote.end, standby.latestEnd), atWallMs, isDemoted: isDemoted(view) };
@@ -195,14 +195,14 @@ export function remoteAfter(
   view: View,
   { action, result }: DoneOf<'read_remote_slots'>,
   askedAtMs: number,
-): Partial<DataMemory> {
+): { readonly remoteSlots?: RemoteSlotsMemory; readonly remoteStandby: RemoteStandby | null } {
   return 'standbyEnd' in result
     ? { remoteStandby: remoteStandbyAfter(view, result, askedAtMs) }
     : { remoteSlots: remoteSlotsAfter(view, action, result, askedAtMs), remoteStandby: null };
 }
 
 function remoteStandbyAfter(view: View, { standbyEnd }: RemoteStandbyEnd, atMs: number): RemoteStandby {
-  const before = view.memory.lead.data.remoteStandby;
+  const before = remoteStandbyAnswer(view.memory);
   // Not the end here: after its demotion, a site may still send WAL that it had written before.
   const end = standbyEnd ?? before?.latestEnd ?? 0n;
   const now = { atMs, atWallMs: wallMsAt(view, atMs), latestEnd: end };
@@ -213,7 +213,7 @@ function remoteStandbyAfter(view: View, { standbyEnd }: RemoteStandbyEnd, atMs: 
 
 /** True only while it still answers as a standby: the state of a silent site is not known. */
 function isDemoted({ memory, nowMs }: View): boolean {
-  const { remoteStandby: standby } = memory.lead.data;
+  const standby = remoteStandbyAnswer(memory);
   return standby !== null && standby.ledSinceMs === null && nowMs - standby.atMs < remoteSettledMs;
 }
 
@@ -223,7 +223,7 @@ function remoteSlotsAfter(
   slots: RemoteSlots,
   askedAtMs: number,
 ): RemoteSlotsMemory {
-  const before = view.memory.lead.data.remoteSlots;
+  const before = remotePrimaryAnswer(view.memory);
   const { slot } = question.source;
   const seconds = before === null ? 0 : (askedAtMs - before.atMs) / 1_000;
   const bytes = before === null ? 0n : slots.end - before.slots.end;

@@ -5,6 +5,7 @@ import type { Member } from '../../domain/cluster.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { AlterableSetting, ServerLook, SettingChange } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
+import { standbysInOpenSyncWrite } from '../../turn/lead-facts.ts';
 import { configOf, findSlot, freshLook } from '../../turn/select.ts';
 import type { GateMemory, GateSlotMemory, Memory, View } from '../../turn/view.ts';
 
@@ -167,7 +168,7 @@ function stateOf(view: View, look: ServerLook, { name, member }: AskedSlot): Gat
  */
 export function listedAsSynchronous({ consul: { keys }, memory, self }: View): ReadonlySet<string> {
   const listed = standbysUnder(keys, self.name);
-  return new Set([...listed, ...(memory.lead.syncAttempted?.standbys ?? [])]);
+  return new Set([...listed, ...standbysInOpenSyncWrite(memory)]);
 }
 
 function upstreamOf(view: View, member: string | null): string | null {
