@@ -23,6 +23,12 @@ export function snapshotFileName(lsn: Lsn): string {
   return `${formatLsn(lsn).replace('/', '-')}.snap`;
 }
 
+/** The further of two positions, either of which may be unknown; null = both are. */
+export function furthestKnown(a: Lsn | null, b: Lsn | null): Lsn | null {
+  if (a === null || b === null) return a ?? b;
+  return maxLsn(a, b);
+}
+
 export function minLsn(a: Lsn, b: Lsn): Lsn {
   return a < b ? a : b;
 }

@@ -68,10 +68,10 @@ export interface RemoteStandby {
   readonly sinceMs: number;
   readonly atMs: number;
   readonly atWallMs: number;
-  /** How far it has WAL. After a demotion, the cluster here must get all of it before it is promoted. */
-  readonly latestEnd: Lsn;
+  /** How far it has WAL; null = it has not said. After a demotion, the cluster here must get all of it before it is promoted. */
+  readonly latestEnd: Lsn | null;
   /** The same soon after `sinceMs`. A demoted site writes no more. */
-  readonly end: Lsn;
+  readonly end: Lsn | null;
   /** Since when the WAL goes on, so that another server there must be the primary; null = it does not. */
   readonly ledSinceMs: number | null;
 }

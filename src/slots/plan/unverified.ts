@@ -1,7 +1,7 @@
 import { equal } from '../../base/equal.ts';
 import type { SlotHistoryEntry, Status } from '../../domain/cluster.ts';
 import type { FormerPrimaryReport } from '../../domain/former-primary.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { furthestKnown, type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Undone } from '../../domain/slot.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
@@ -107,11 +107,20 @@ function withReport(
   if (from === null) return entry;
   const isIdle = new Set(idle);
   const recorded = new Set(entry.undone?.map(({ slot }) => slot));
-  const hasRead = (slot: string): boolean => recorded.has(slot) || (read.get(slot) ?? 0n) > from;
+  const hasRead = (slot: string): boolean => {
+    const position = read.get(slot);
+    return recorded.has(slot) || (position !== undefined && position > from);
+  };
+  const rangeOf = (slot: string): readonly Undone[] => {
+    // A connected consumer may have read up to the end of the WAL.
+    const mayHaveRead = isIdle.has(slot) ? null : end;
+    const to = furthestKnown(read.get(slot) ?? null, mayHaveRead);
+    return to === null ? [] : [{ slot, from, to }];
+  };
   // A server that still runs as a primary reports ever higher positions, so only the first one is recorded.
   const undone = unverified.slots
     .filter((slot) => hasRead(slot) && (end !== null || !recorded.has(slot)))
-    .map((slot) => ({ slot, from, to: maxLsn(read.get(slot) ?? 0n, isIdle.has(slot) ? 0n : (end ?? 0n)) }));
+    .flatMap(rangeOf);
   // The primary of a timeline in between may have served these consumers too.
   if (end === null || entry.timeline > timeline + 1) return withUndone(entry, undone);
   const slots = end <= from ? [] : unverified.slots.filter((slot) => !hasRead(slot) && !isIdle.has(slot));
@@ -121,7 +130,9 @@ function withReport(
 /** The entry with these ranges added or widened; the same object if it covers them. */
 export function withUndone(entry: SlotHistoryEntry, ranges: readonly Undone[]): SlotHistoryEntry {
   const undone = new Map(entry.undone?.map((range) => [range.slot, range]));
-  const endOf = (slot: string): Lsn => undone.get(slot)?.to ?? 0n;
-  for (const range of ranges) if (range.to > endOf(range.slot)) undone.set(range.slot, range);
+  for (const range of ranges) {
+    const recorded = undone.get(range.slot);
+    if (recorded === undefined || range.to > recorded.to) undone.set(range.slot, range);
+  }
   return equal([...undone.values()], entry.undone ?? []) ? entry : { ...entry, undone: [...undone.values()] };
 }

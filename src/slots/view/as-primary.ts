@@ -73,7 +73,10 @@ function afterStop(
   const known = memory.asPrimary?.timeline === timeline ? memory.asPrimary : null;
   if (known?.isFinal === true) return { ...known, end: known.end ?? end };
   const read = new Map(known?.read);
-  for (const [slot, position] of saved) read.set(slot, maxLsn(position, read.get(slot) ?? 0n));
+  for (const [slot, position] of saved) {
+    const seen = read.get(slot);
+    if (seen === undefined || position > seen) read.set(slot, position);
+  }
   const polled = known?.polled ?? null;
   const watched = polled !== null && nowMs - polled.atMs < unwatchedMs ? logicalSlots(polled.look) : [];
   const idle = watched.filter(({ active }) => !active).map(({ name }) => name);

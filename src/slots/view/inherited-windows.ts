@@ -8,6 +8,9 @@ import type { View } from '../../turn/view.ts';
 import { furthestRead, readOfLeader } from './positions.ts';
 import { mayHaveBegun, presentSuccession, readBefore, type Succession, successionAt } from './successors.ts';
 
+/** The bound for a leader that published no logical slots. Its successors may still have had consumers, and a window. */
+const nothingRead: Lsn = 0n;
+
 /** The window of an earlier promotion in this server's history, whose leader recorded nothing about it. */
 export interface InheritedWindow extends Pick<SkipWindow, 'from' | 'beyond' | 'slots'> {
   /** Where the window, or else its timeline, ends. */
@@ -59,5 +62,6 @@ function readUntil(view: View, status: Status, { earlier, own }: Succession): Ls
   const isFinal = (status.extras?.ceiling ?? Infinity) <= status.optime;
   const isOfEarlier = earlier.some(({ member }) => member === author);
   const counts = isOfEarlier || (!isFinal && author !== own?.member);
-  return (counts ? readOfLeader(view, status) : furthestRead(status)) ?? 0n;
+  const read = counts ? readOfLeader(view, status) : furthestRead(status);
+  return read ?? nothingRead;
 }

@@ -26,7 +26,7 @@
 import { boundOfSite } from '../../cluster/site-bound.ts';
 import { isDone, type Outcome } from '../../domain/action.ts';
 import type { Status } from '../../domain/cluster.ts';
-import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { furthestKnown, type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { PositionMemory } from '../../domain/positions.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
@@ -46,6 +46,8 @@ import { furthestSkip, skipLimitedBecause, slotsLostBySkip, withinFreeSpace } fr
 export const mostPassedBytes = 4n * mostAheadBytes;
 /** After this many failed attempts, the server opens without it. */
 const mostAttempts = 3;
+
+const startOfWal: Lsn = 0n;
 
 const paceOverMs = 1_000;
 /** Assumed while there is no session. */
@@ -79,16 +81,17 @@ export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
 export function readOfLeader({ memory }: View, status: Status | null): Lsn | null {
   const reported = failsafeCeiling(memory);
   const published = status === null ? null : furthestRead(status);
-  if (reported === null || published === null) return reported ?? published;
-  return maxLsn(reported, published);
+  return furthestKnown(reported, published);
 }
 
 /** The position that a standby must pass if it is promoted now, before clients may write. Null = none, or it is too far ahead. */
 export function dueAtPromotion(view: View): Lsn | null {
   const look = freshLook(view.local);
   const isUnknown = isStatusLost(view) || (view.memory.lastStatus === null && succeedsUnknownLeader(view));
-  if (look !== null && isUnknown && hasConsumerSlots(look))
-    return maxLsn((furthestOf(look) ?? 0n) + mostAheadBytes, readHere(view).read);
+  if (look !== null && isUnknown && hasConsumerSlots(look)) {
+    const highestCeiling = endOfWal(look) + mostAheadBytes;
+    return furthestKnown(highestCeiling, readOfConsumers(view));
+  }
   const timeline = look?.timeline;
   return dueHere(view, (status, read, lsn) =>
     readBefore(status, read, presentSuccession(view, status), timeline === undefined ? null : { timeline, lsn }),
@@ -104,28 +107,44 @@ export function dueOfSuccessor(view: View): Lsn | null {
 }
 
 function dueHere(view: View, withSuccessors: (status: Status, read: Lsn, end: Lsn) => Lsn): Lsn | null {
+  const read = readOfConsumers(view);
+  if (read === null) return null;
   const status = view.memory.lastStatus;
-  const { read, end } = readHere(view);
-  const due = status === null || read === 0n ? read : withSuccessors(status, read, end);
+  const end = endOfWal(freshLook(view.local));
+  const due = status === null ? read : withSuccessors(status, read, end);
   return due > end ? due : null;
 }
 
-/** How far the consumers of the last leader may have read (0 = there were none), and where this standby's WAL ends. */
-function readHere(view: View): { readonly read: Lsn; readonly end: Lsn } {
-  const look = freshLook(view.local);
-  const beyond = readOfLeader(view, view.memory.lastStatus) ?? 0n;
-  const end = (look === null ? null : furthestOf(look)) ?? 0n;
-  const limit = end + mostPassedBytes;
-  const estimate = beyond > limit ? 0n : maxLsn(beyond, minLsn(limit, estimatedBeyond(view) ?? 0n));
-  return { read: maxLsn(estimate, requestedBeyond(view) ?? 0n), end };
+/** How far the consumers of the last leader may have read, by the estimate or the operator's word; null = there were none. */
+function readOfConsumers(view: View): Lsn | null {
+  return furthestKnown(estimateWithinReach(view), requestedBeyond(view));
+}
+
+/** Null = there were no consumers, or the leader's position comes from other data. */
+function estimateWithinReach(view: View): Lsn | null {
+  const reach = endOfWal(freshLook(view.local)) + mostPassedBytes;
+  const ofLeader = readOfLeader(view, view.memory.lastStatus);
+  if (ofLeader !== null && ofLeader > reach) return null;
+  const ofOtherSite = estimatedBeyond(view);
+  if (ofOtherSite === null) return ofLeader;
+  return furthestKnown(ofLeader, minLsn(ofOtherSite, reach));
+}
+
+/**
+ * Where this standby's WAL ends. A promotion needs a standby that answers, and such a standby always has a replay position.
+ * Without one, no position counts as passed.
+ */
+function endOfWal(look: ServerLook | null): Lsn {
+  const end = look === null ? null : furthestOf(look);
+  return end ?? startOfWal;
 }
 
 /** What `dueAtPromotion` is derived from, for a promotion that gets further than the last look at the standby (S9.18). */
 export function extensionAtPromotion(view: View): SkipTarget['extension'] {
   const look = freshLook(view.local);
   const status = view.memory.lastStatus;
-  const { read } = readHere(view);
-  if (look === null || status === null || read === 0n) return undefined;
+  const read = readOfConsumers(view);
+  if (look === null || status === null || read === null) return undefined;
   return { bound: readBound(status, read, presentSuccession(view, status)), atMost: furthestSkip(look) };
 }
 
@@ -135,7 +154,7 @@ export function beyondAtPromotion(view: View): Lsn | null {
   const due = dueAtPromotion(view);
   if (look === null || due === null) return due;
   const beyond = withinFreeSpace(look, due);
-  return beyond > (furthestOf(look) ?? 0n) && slotsLostBySkip(look, beyond).length === 0 ? beyond : null;
+  return beyond > endOfWal(look) && slotsLostBySkip(look, beyond).length === 0 ? beyond : null;
 }
 
 /** Whether this primary must still move its WAL past a position that a consumer may have. */
@@ -149,17 +168,19 @@ export type Passing =
 export function passingOf(view: View): Passing {
   const look = freshLook(view.local);
   if (look?.role !== 'primary' || look.currentLsn === null) return { kind: 'none' };
-  const ahead = [...view.memory.positions.ahead.values()].reduce(maxLsn, 0n);
-  const beyond = maxLsn(ahead, readOfFormerLeaders(view, look) ?? 0n);
+  const claimed = [...view.memory.positions.ahead.values()];
+  const beyond = claimed.reduce(furthestKnown, readOfFormerLeaders(view, look));
   const requested = requestedBeyond(view);
   const isRequestAhead = requested !== null && requested > look.currentLsn;
   // The operator has vouched for this distance.
-  if (isRequestAhead && unpassableBecause(view.failures, look, requested - look.currentLsn) === null)
+  if (isRequestAhead && unpassableBecause(view.failures, look, requested) === null)
     return { kind: 'due', beyond: requested };
-  if (beyond <= look.currentLsn) return { kind: 'none' };
+  if (beyond === null || beyond <= look.currentLsn) return { kind: 'none' };
   const bytes = beyond - look.currentLsn;
   const why: Reason | null =
-    bytes > mostPassedBytes ? { code: 'positions_out_of_reach', bytes } : unpassableBecause(view.failures, look, bytes);
+    bytes > mostPassedBytes
+      ? { code: 'positions_out_of_reach', bytes }
+      : unpassableBecause(view.failures, look, beyond);
   return why === null ? { kind: 'due', beyond } : { kind: 'impossible', beyond, why };
 }
 
@@ -174,9 +195,9 @@ function readOfFormerLeaders(view: View, look: ServerLook): Lsn | null {
   return read === null ? null : readBefore(status, read, ownSuccession(view, status), branch ?? null);
 }
 
-function unpassableBecause(failures: ReadonlyMap<string, Failure>, look: ServerLook, bytes: bigint): Reason | null {
+function unpassableBecause(failures: ReadonlyMap<string, Failure>, look: ServerLook, beyond: Lsn): Reason | null {
   if (!look.privileges.switchWal) return { code: 'no_privilege_to_pass' };
-  const limited = skipLimitedBecause(look, (look.currentLsn ?? 0n) + bytes);
+  const limited = skipLimitedBecause(look, beyond);
   if (limited !== null) return limited;
   const failure = failures.get('pass_positions');
   return failure !== undefined && failure.count >= mostAttempts
@@ -201,7 +222,8 @@ export function positionsAfterLook(view: View, before: ServerLook | null, look: 
   // A look reads the end of the WAL before the slots. So only positions from the previous look are certainly beyond it.
   for (const [name, claimed] of isSame ? claimedPositions(before) : []) if (claimed > end) ahead.set(name, claimed);
   // A WAL switch moves the position without writing anything. Our own skip must not enlarge the next one.
-  const pace = paceAfter(view.nowMs, closedBecause(view) === null ? known.pace : null, end - (look.paddingBytes ?? 0n));
+  const written = look.paddingBytes === undefined ? end : end - look.paddingBytes;
+  const pace = paceAfter(view.nowMs, closedBecause(view) === null ? known.pace : null, written);
   return { ...(isSame ? known : noPositions), pace, ahead };
 }
 
@@ -242,5 +264,6 @@ export function estimatedBeyond({ memory, nowWallMs }: View): Lsn | null {
 /** The position of `promote-cluster --beyond`. It applies until the promoted server has published its own timeline. */
 function requestedBeyond({ consul, memory }: View): Lsn | null {
   const request = consul.keys?.slotRequests?.value?.beyond;
-  return request !== undefined && request.timeline === memory.lastStatus?.extras?.timeline ? request.lsn : null;
+  if (request === undefined || request.lsn === startOfWal) return null;
+  return request.timeline === memory.lastStatus?.extras?.timeline ? request.lsn : null;
 }

@@ -16,12 +16,14 @@ export function remoteReserve({ memory }: View, look: ServerLook): WalReserve | 
   const answer = remotePrimaryAnswer(memory)?.slots;
   if (answer === undefined || remote?.timeline == null) return published;
   if (answer.timeline <= remote.timeline) {
-    const until = published?.until ?? 0n;
-    return answer.logical.some(({ restartLsn }) => restartLsn !== null && restartLsn < until) ? published : undefined;
+    if (published === undefined) return undefined;
+    const isStillNeeded = answer.logical.some(({ restartLsn }) => restartLsn !== null && restartLsn < published.until);
+    return isStillNeeded ? published : undefined;
   }
   const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;
   const bytes = minLsn(answer.end - remote.end, mostSkippedBytes);
   // `remote` keeps the old timeline until this server has reached the new one.
-  if (bytes < segmentBytes || (published?.until ?? 0n) > remote.end) return published;
+  const isReservedAlready = published !== undefined && published.until > remote.end;
+  if (bytes < segmentBytes || isReservedAlready) return published;
   return reserveWithSkip(published, answer.end - bytes, answer.end, segmentBytes);
 }

@@ -64,23 +64,27 @@ export function toldRemoteSlots(view: View, look: ServerLook): RemoteReports {
   const { slots, links } = read;
   const retiring = retiringRemoteSlots(view);
   const consumed = slots.logical.filter((slot) => isFollowed(config, slot) || retiring.get(slot.name)?.ended === null);
-  const made = consumed.filter(({ confirmedFlushLsn }) => confirmedFlushLsn !== null);
+  const made = consumed.filter(isCreated);
   const starts = consumed.flatMap((slot) => (slot.confirmedFlushLsn === null ? (slot.restartLsn ?? []) : []));
   return {
     logical: new Map(
       made.map((slot) => {
         const was = before?.extras?.logical.get(slot.name);
-        const incarnation =
-          was === undefined || cannotBecome(was, slot) ? (slot.confirmedFlushLsn ?? 0n) : was.incarnation;
+        const incarnation = was === undefined || cannotBecome(was, slot) ? slot.confirmedFlushLsn : was.incarnation;
         return [slot.name, reportOfSlot(slot, incarnation)];
       }),
     ),
-    positions: new Map(made.map(({ name, confirmedFlushLsn }) => [name, confirmedFlushLsn ?? 0n])),
+    positions: new Map(made.map(({ name, confirmedFlushLsn }) => [name, confirmedFlushLsn])),
     templateLsn: starts.reduce(minLsn, slots.end),
     ceiling: made.length === 0 ? null : slots.end + bytesAhead(view, read),
     remote: nowOf(view, reportOf(read)),
     links,
   };
+}
+
+/** A slot has no confirmed position until its creation is complete. */
+function isCreated(slot: RemoteSlot): slot is RemoteSlot & { readonly confirmedFlushLsn: Lsn } {
+  return slot.confirmedFlushLsn !== null;
 }
 
 /** The followed slots of the remote primary that this cluster's configuration no longer selects. */
@@ -158,7 +162,8 @@ function nowOf(view: View, remote: RemoteReport): RemoteReport {
   const standby = remoteStandbyAnswer(view.memory);
   if (standby === null) return { ...remote, isDemoted: false };
   const atWallMs = remote.atWallMs === 0 ? 0 : standby.atWallMs;
-  return { ...remote, end: maxLsn(remote.end, standby.latestEnd), atWallMs, isDemoted: isDemoted(view) };
+  const end = standby.latestEnd === null ? remote.end : maxLsn(remote.end, standby.latestEnd);
+  return { ...remote, end, atWallMs, isDemoted: isDemoted(view) };
 }
 
 function reportOf({ slots, atWallMs, held }: RemoteSlotsMemory): RemoteReport {
@@ -204,11 +209,13 @@ export function remoteAfter(
 function remoteStandbyAfter(view: View, { standbyEnd }: RemoteStandbyEnd, atMs: number): RemoteStandby {
   const before = remoteStandbyAnswer(view.memory);
   // Not the end here: after its demotion, a site may still send WAL that it had written before.
-  const end = standbyEnd ?? before?.latestEnd ?? 0n;
+  const end = standbyEnd ?? before?.latestEnd ?? null;
   const now = { atMs, atWallMs: wallMsAt(view, atMs), latestEnd: end };
   if (before === null || atMs - before.atMs >= remoteSettledMs) return { ...now, sinceMs: atMs, end, ledSinceMs: null };
   if (atMs - before.sinceMs < remoteSettledMs) return { ...before, ...now, end };
-  return { ...before, ...now, ledSinceMs: before.ledSinceMs ?? (end > before.end ? atMs : null) };
+  // A position that it had not reported at first is no proof that its WAL has ended.
+  const mayHaveGrown = end !== null && (before.end === null || end > before.end);
+  return { ...before, ...now, ledSinceMs: before.ledSinceMs ?? (mayHaveGrown ? atMs : null) };
 }
 
 /** True only while it still answers as a standby: the state of a silent site is not known. */
