@@ -2,8 +2,6 @@ import { distinctUntilChanged, filter, map, merge, NEVER, type Observable, start
 import { momentOf } from '../base/clock.ts';
 import { equal } from '../base/equal.ts';
 import type { SessionSpec } from '../consul/port.ts';
-import { laneOf } from '../domain/action-table.ts';
-import { isConsulLane } from '../domain/lane.ts';
 import { lifelineGraceMs } from '../domain/lead.ts';
 import { isJustInterrupted } from '../manage/view/interruption.ts';
 import { guardOf } from '../manage/view/write-guard.ts';
@@ -11,10 +9,9 @@ import { keepLease } from '../manage/watch/keep-lease.ts';
 import { watchProgress } from '../manage/watch/measure-work.ts';
 import { watchWatchdog } from '../manage/watch/watchdog.ts';
 import { silenceToConfirm } from '../manage/watch/witness.ts';
-import { movedSlot } from '../slots/view/moved-slots.ts';
 import type { Observation } from '../turn/observation.ts';
 import { loginsToCheck } from '../manage/plan/consumer-logins.ts';
-import { holdsLeader, reportsPromptly } from '../turn/select.ts';
+import { holdsLeader } from '../turn/select.ts';
 import {
   fenceMarginMs,
   leadingTerm,
@@ -26,6 +23,7 @@ import {
 import type { View } from '../turn/view.ts';
 import type { AgentPorts, AgentSettings } from './agent-ports.ts';
 import type { Turn } from './plan/plan.ts';
+import { needsPollAfter } from './view/impact.ts';
 import { watchClockJumps } from './watch/clock-jumps.ts';
 import { watchFailedHosts } from './watch/failed-hosts.ts';
 import { watchLocal } from './watch/local.ts';
@@ -110,7 +108,7 @@ export function observe(
       declaredSlots: () => latest().config?.slots,
       consumerLogins: () => loginsToCheck(latest()),
       pace$: news$.pipe(map((turn) => turn.plan.lookAgain)),
-      nudge$: outcomes$.pipe(filter((event) => touchesServer(event, latest()))),
+      nudge$: outcomes$.pipe(filter(({ outcome }) => needsPollAfter(outcome, latest()))),
     }),
     keepLease(views$, { consul, managed, lifeline: ports.lifeline, keys, clock, latest }),
     // With `ha: manage` nobody has to be called, because a standby takes over.
@@ -150,13 +148,4 @@ function silenceMsAfter({ view, plan: { standsForMs } }: Turn): number {
   const leaseEndsMs = (leaseDeadlineMs(view) ?? Infinity) - view.nowMs;
   // A timer may fire a fraction of a millisecond early.
   return leaseEndsMs > 0 ? Math.min(usualMs, Math.ceil(leaseEndsMs) + 1) : usualMs;
-}
-
-/** Whether the agent must look at the server after that action. */
-function touchesServer({ outcome }: Extract<Observation, { kind: 'outcome' }>, view: View): boolean {
-  const moved = outcome.kind === 'done' ? movedSlot(outcome.done) : null;
-  // The advance stopped where replay ended, and replay may have gone on. Or another process has moved the slot further.
-  if (moved !== null) return moved.now.position !== moved.target || reportsPromptly(view);
-  const action = outcome.kind === 'done' ? outcome.done.action : outcome.action;
-  return !isConsulLane(laneOf(action)) && !['save_ledger', 'read_remote_slots', 'probe_slot'].includes(action.kind);
 }

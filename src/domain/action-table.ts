@@ -5,7 +5,19 @@ import type { Action, ActionKind, ActionOf } from './action.ts';
 import { type Lane, slotLane } from './lane.ts';
 import type { StoredFormat } from './stored-format.ts';
 
-interface Traits {
+/** Which work is worth doing after an action. `agent/view/impact.ts` derives its answers from these. */
+interface Consequences {
+  /** The server is polled as soon as it ends. After an advance, that depends on the position that the slot has reached. */
+  readonly needsPoll: boolean;
+  /** It writes down what is known already, so it changes nothing about any slot. */
+  readonly onlyRecords?: true;
+  /** It is frequent, and the plan expects it to succeed. So its success alone is no reason to plan again. */
+  readonly isRoutine?: true;
+  /** No observation shows its effect, so its lane is free as soon as it ends. */
+  readonly leavesNoTrace?: true;
+}
+
+interface Traits extends Consequences {
   /** Worded to follow "could not". The name of its slot is appended. */
   readonly what: string;
   readonly backoff: BackoffPolicy;
@@ -19,10 +31,6 @@ interface Traits {
    * when the running transactions have ended, and an advance reads a whole transaction, whatever its size.
    */
   readonly mayLast?: true;
-  /** It writes down what is known already, so it changes nothing about any slot. */
-  readonly onlyRecords?: true;
-  /** No observation shows its effect, so its lane is free as soon as it ends. */
-  readonly leavesNoTrace?: true;
   /** It makes a server run. Once the server does, its earlier failures mean nothing. */
   readonly isDoneByRunning?: true;
   /**
@@ -50,13 +58,19 @@ const processBackoff: BackoffPolicy = { firstMs: 1_000, factor: 2, maxMs: 60_000
 /** For actions that a deadline limits, such as those that decide which server may accept writes. */
 const promptBackoff: BackoffPolicy = { firstMs: 100, factor: 2, maxMs: 1_000 };
 
-const inConsul = { lane: 'consul:leader', backoff: consulBackoff, told: 'consul', letsWrite: false } as const;
-const bySql = { lane: 'settings', backoff: sqlBackoff, told: 'postgresql', letsWrite: false } as const;
+const inConsul = {
+  lane: 'consul:leader',
+  backoff: consulBackoff,
+  told: 'consul',
+  letsWrite: false,
+  needsPoll: false,
+} as const;
+const bySql = { lane: 'settings', backoff: sqlBackoff, told: 'postgresql', letsWrite: false, needsPoll: true } as const;
 const onSlot = { ...bySql, lane: ({ slot }: { readonly slot: string }): Lane => slotLane(slot) };
 /** Such a row compiles only after somebody has decided `letsWrite`. */
-const onServer = { lane: 'server', backoff: processBackoff, told: 'problem' } as const;
+const onServer = { lane: 'server', backoff: processBackoff, told: 'problem', needsPoll: true } as const;
 /** Work on files and questions to other hosts. */
-const aside = { backoff: processBackoff, told: null, letsWrite: false } as const;
+const aside = { backoff: processBackoff, told: null, letsWrite: false, needsPoll: true } as const;
 
 const hasTerm = ({ term }: { readonly term: number | null }): boolean => term !== null;
 
@@ -74,6 +88,7 @@ const table: { readonly [K in ActionKind]: Row<K> } = {
     formats: ['status'],
     rewrites: 'status',
     onlyRecords: true,
+    isRoutine: true,
   },
   publish_initialize: { ...inConsul, what: 'publish the system identifier' },
   publish_history: { ...inConsul, what: 'publish the timeline history', rewrites: 'history' },
@@ -143,14 +158,21 @@ const table: { readonly [K in ActionKind]: Row<K> } = {
   set_failover: { ...onSlot, what: 'change the failover flag of the slot' },
   move_idle_slot: { ...onSlot, what: 'advance the idle slot' },
   create_physical_slot: { ...onSlot, what: 'create the physical slot', afterNewSettings: 'forget' },
-  advance_logical_slot: { ...onSlot, what: 'advance the slot', mayLast: true },
-  advance_physical_slot: { ...onSlot, what: 'advance the physical slot' },
+  advance_logical_slot: { ...onSlot, what: 'advance the slot', mayLast: true, isRoutine: true },
+  advance_physical_slot: { ...onSlot, what: 'advance the physical slot', isRoutine: true },
   // The key `status` may list the slot as still needed.
   drop_slot: { ...onSlot, what: 'drop the slot', formats: ['status'] },
-  probe_slot: { ...onSlot, what: 'read the WAL of the slot', mayLast: true, leavesNoTrace: true },
+  probe_slot: { ...onSlot, what: 'read the WAL of the slot', mayLast: true, needsPoll: false, leavesNoTrace: true },
   check_drained: { ...onSlot, what: 'check for undelivered changes in the slot' },
   end_reader: { ...onSlot, what: 'disconnect the consumer on this standby from the slot' },
-  save_ledger: { ...aside, what: 'save the ledger', lane: 'ledger', backoff: sqlBackoff, onlyRecords: true },
+  save_ledger: {
+    ...aside,
+    what: 'save the ledger',
+    lane: 'ledger',
+    backoff: sqlBackoff,
+    needsPoll: false,
+    onlyRecords: true,
+  },
 
   // `ha: manage` only.
 
@@ -266,6 +288,7 @@ const table: { readonly [K in ActionKind]: Row<K> } = {
     what: 'read the slots of the remote primary',
     lane: 'remote_slots',
     backoff: { firstMs: 500, factor: 2, maxMs: 5_000 },
+    needsPoll: false,
     leavesNoTrace: true,
   },
   compare_wal: {

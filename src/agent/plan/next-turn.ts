@@ -6,7 +6,7 @@ import type { VerdictKind } from '../../domain/slot.ts';
 import { type Alarm, noAlarm } from '../../turn/alarm.ts';
 import type { Observation } from '../../turn/observation.ts';
 import type { View } from '../../turn/view.ts';
-import { confirmed } from '../view/confirmed.ts';
+import { refreshedIfNoNews } from '../view/confirmed.ts';
 import { fold } from '../view/fold.ts';
 import { impactOf } from '../view/impact.ts';
 import { lookAgain } from './pace.ts';
@@ -24,7 +24,7 @@ export function firstTurn(view: View): TimedTurn {
 /** Most observations change nothing: then the plan stays, and only the times are updated. */
 export function nextTurn(last: TimedTurn, learnt: Observation, decodeConfig: ConfigDecoder): TimedTurn {
   const isStanding = learnt.atMs - last.plannedAtMs < last.plan.standsForMs;
-  const view = isStanding ? confirmed(last.view, learnt) : null;
+  const view = isStanding ? refreshedIfNoNews(last.view, learnt) : null;
   if (view !== null) return { ...last, view };
   const folded = fold(last.view, learnt, decodeConfig);
   const planned = planAfter(last, folded, learnt);

@@ -193,7 +193,7 @@ const longestRestMs = 5_000;
 const waitingRestMs = 1_000;
 
 /**
- * How long a plan stays valid while observations only confirm what is known (`confirmed`). 0 = plan after every observation,
+ * How long a plan stays valid while observations only confirm what is known (`confirmed.ts`). 0 = plan after every observation,
  * because something is under way or a deadline may come.
  */
 export function standsForMs(view: View, actions: readonly Action[], holds: readonly Hold[]): number {

@@ -20,7 +20,7 @@ export const newsBytes = 4n * 1024n * 1024n;
  * The view after an observation that changes nothing but times. Null = it contains news and must be folded. New positions are
  * news only where somebody waits for them.
  */
-export function confirmed(view: View, observation: Observation): View | null {
+export function refreshedIfNoNews(view: View, observation: Observation): View | null {
   const { atMs, wallMs } = observation;
   const lostMs = wallJumpMs({ atMs: view.nowMs, wallMs: view.nowWallMs }, { atMs, wallMs });
   const deadlineMs = leaseDeadlineMs(view);

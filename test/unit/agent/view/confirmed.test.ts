@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { confirmed } from '../../../../src/agent/view/confirmed.ts';
+import { refreshedIfNoNews } from '../../../../src/agent/view/confirmed.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { managed } from '../../../support/lead.ts';
@@ -8,7 +8,7 @@ import { aLogicalSlot, nowMs, nowWallMs } from '../../../support/turns.ts';
 
 /** What is left of an observation that only confirms what is known, `afterMs` later; null = it is news. */
 function seen(view: View, learnt: Undated, afterMs = 100, wallMs = afterMs): View | null {
-  return confirmed(view, { ...learnt, atMs: nowMs + afterMs, wallMs: nowWallMs + wallMs });
+  return refreshedIfNoNews(view, { ...learnt, atMs: nowMs + afterMs, wallMs: nowWallMs + wallMs });
 }
 
 const leader = managed('alpha');

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { confirmed } from '../../../../src/agent/view/confirmed.ts';
+import { refreshedIfNoNews } from '../../../../src/agent/view/confirmed.ts';
 import { fold } from '../../../../src/agent/view/fold.ts';
 import { outlookOf } from '../../../../src/cluster/outlook.ts';
 import { afterHostLossMsIn, evictableIn } from '../../../../src/cluster/witnesses.ts';
@@ -289,7 +289,7 @@ describe('L16: a witness', () => {
   test('needs no new plan for a heartbeat', () => {
     const view = beta();
     const after = (over: Partial<ClusterKeys>): View | null =>
-      confirmed(view, {
+      refreshedIfNoNews(view, {
         ...at(view, 900),
         kind: 'keys',
         keys: { ...view.consul.keys!, ...beatAt(index + 1), ...over },
