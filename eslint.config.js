@@ -5,6 +5,22 @@ export default tseslint.config(
   { ignores: ['dist/', 'node_modules/', 'coverage/', 'compose/', 'packages/'] },
   tseslint.configs.strictTypeChecked,
   {
+    // `eslint-suppressions.json` counts the uses that are older than these rules.
+    rules: {
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector: 'VariableDeclarator[id.type="ArrayPattern"][init.type="ArrayExpression"]',
+          message: 'Declare each name on its own line: `const a = x;` and `const b = y;`, not `const [a, b] = [x, y]`.',
+        },
+        {
+          selector: 'SpreadElement[argument.type="ObjectExpression"]',
+          message: 'Write the fields out in the enclosing object: `a, b`, not `...{ a, b }`.',
+        },
+      ],
+    },
+  },
+  {
     files: ['**/*.ts'],
     extends: [rxjsX.configs.strict],
     languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },

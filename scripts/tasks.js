@@ -274,7 +274,7 @@ function filesBelow(folder) {
 const checks = {
   types: [compiler, '-p', '.', '--incremental'],
   page: [compiler, '-p', 'src/page', '--noEmit'],
-  lint: ['eslint/bin/eslint.js', '--no-warn-ignored'],
+  lint: ['eslint/bin/eslint.js', '--no-warn-ignored', '--pass-on-unpruned-suppressions'],
   format: ['prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '--ignore-unknown'],
 };
 
