@@ -36,3 +36,20 @@ export function minLsn(a: Lsn, b: Lsn): Lsn {
 export function maxLsn(a: Lsn, b: Lsn): Lsn {
   return a > b ? a : b;
 }
+
+/** The furthest of the positions. Those that are unknown are ignored. */
+export function maxKnownLsn(known: Lsn, ...others: readonly (Lsn | null | undefined)[]): Lsn {
+  let furthest = known;
+  for (const other of others) if (other != null && other > furthest) furthest = other;
+  return furthest;
+}
+
+/** Whether the position is known, and at or beyond `target`. */
+export function hasReached(position: Lsn | null | undefined, target: Lsn): boolean {
+  return position != null && position >= target;
+}
+
+/** Whether the position is known, and beyond `target`. */
+export function isPast(position: Lsn | null | undefined, target: Lsn): boolean {
+  return position != null && position > target;
+}

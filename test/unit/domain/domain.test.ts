@@ -3,7 +3,16 @@ import { describe, expect, test } from 'vitest';
 import { laneOf } from '../../../src/domain/action-table.ts';
 import { keyOf } from '../../../src/domain/action.ts';
 import { checkStateOf } from '../../../src/domain/check.ts';
-import { formatLsn, maxLsn, minLsn, parseLsn, snapshotFileName } from '../../../src/domain/lsn.ts';
+import {
+  formatLsn,
+  hasReached,
+  isPast,
+  maxKnownLsn,
+  maxLsn,
+  minLsn,
+  parseLsn,
+  snapshotFileName,
+} from '../../../src/domain/lsn.ts';
 import { furthestOf, senderOf, type ServerLook } from '../../../src/domain/server.ts';
 import { matchesFilter, matchesLike } from '../../../src/domain/slot-filter.ts';
 import {
@@ -37,6 +46,18 @@ describe('lsn', () => {
   test('what is not a position is none', () => {
     for (const text of ['', '0', '/', '0/', 'G/0', '0/123456789', ' 0/1', '0/1\n'])
       expect(parseLsn(text)).toBeUndefined();
+  });
+
+  test.each([null, undefined])('an unknown position (%s) is not zero', (unknown) => {
+    expect(hasReached(unknown, 0n)).toBe(false);
+    expect(isPast(unknown, -1n)).toBe(false);
+    expect(maxKnownLsn(5n, unknown, 7n, 6n)).toBe(7n);
+    expect(maxKnownLsn(5n, unknown, 4n)).toBe(5n);
+  });
+
+  test('a position has reached itself, but is not past itself', () => {
+    expect([4n, 5n, 6n].map((position) => hasReached(position, 5n))).toEqual([false, true, true]);
+    expect([4n, 5n, 6n].map((position) => isPast(position, 5n))).toEqual([false, false, true]);
   });
 
   test('the order is that of the numbers, not of the text', () => {
