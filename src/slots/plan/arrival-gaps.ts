@@ -1,7 +1,7 @@
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Arrival } from '../../domain/consumer-memory.ts';
 import { isProved } from '../../domain/loss.ts';
-import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { hasReached, isPast, type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import type { Gap } from '../../domain/slot.ts';
 import { mandateOf } from '../../turn/mandate.ts';
@@ -33,15 +33,16 @@ export function arrivalGaps(view: View, look: ServerLook): readonly Gap[] {
   if (arrivals === null || promotion !== null) return [];
   const entries = lastSlotHistory.filter(({ timeline }) => timeline === look.timeline);
   const opened = entries.findLast(({ writableFrom }) => writableFrom !== undefined);
+  // If the opening is unknown, a gap begins at the slot's own position, which is the widest range.
   const writableFrom = opened?.writableFrom ?? beginningOf(view.local, look) ?? 0n;
   const why =
     'its consumer resumed at a position that it had not received from this server, and skipped the commits before it';
   const proved = entries.flatMap(({ gaps }) => gaps).filter(isProved);
   const isRecorded = (wanted: BoundedGap): boolean => proved.some((gap) => covers(gap, wanted));
   // After a promotion by another tool, a consumer that was known to be ahead has its gap already, if the skip has passed it.
-  const passed = (arrivals.formerStatus === null ? null : furthestRead(arrivals.formerStatus)) ?? 0n;
+  const passed = arrivals.formerStatus === null ? null : furthestRead(arrivals.formerStatus);
   const isForeseen = (slot: string, start: Lsn): boolean =>
-    start <= passed && (view.memory.positions.skipped.get(slot)?.read ?? 0n) > writableFrom;
+    hasReached(passed, start) && isPast(view.memory.positions.skipped.get(slot)?.read, writableFrom);
   // A consumer may have stayed away for several failovers. Its gap then begins at the first of them.
   const arrived = new Map([...arrivals.ahead, ...arrivals.first]);
   const gaps = new Map<string, BoundedGap>();
@@ -123,7 +124,7 @@ function fromFormerPrimary(
   const unlimited = new Set(unverified?.end === undefined ? unverified?.slots : []);
   if (unverified?.end !== undefined)
     for (const slot of unverified.slots) limits.set(slot, unverified.end + lastRecordBytes);
-  return beyond.filter(([slot, { start }]) => unlimited.has(slot) || start <= (limits.get(slot) ?? 0n));
+  return beyond.filter(([slot, { start }]) => unlimited.has(slot) || hasReached(limits.get(slot), start));
 }
 
 /** A reported end can lie within the last record. */

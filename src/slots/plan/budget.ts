@@ -27,7 +27,9 @@ export function roomReason(look: ServerLook): Reason {
 /** Why a slot that starts at `restartLsn` would soon be invalidated here; null = it would not. */
 export function retentionObstacle(look: ServerLook, restartLsn: Lsn): Reason | null {
   const { maxSlotWalKeepBytes } = look.settings;
-  const held = (positionOf(look) ?? 0n) - restartLsn;
+  const end = positionOf(look);
+  if (end === null) return null;
+  const held = end - restartLsn;
   const reserved = look.settings.walReserve?.bytes ?? 0n;
   if (maxSlotWalKeepBytes === null || held <= maxSlotWalKeepBytes + reserved) return null;
   return { code: 'too_much_wal', start: restartLsn, held, allowed: maxSlotWalKeepBytes };

@@ -1,6 +1,7 @@
 import { backoffMs, fractionOf } from '../../base/backoff.ts';
 import type { Action } from '../../domain/action.ts';
 import { leaderName, noKeys } from '../../domain/cluster.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Method } from '../../domain/slot.ts';
@@ -171,9 +172,9 @@ function upstreamWithout(view: View, missing: readonly FollowedSlot[]): string |
  * restart is the quickest way to stream again.
  */
 function notReplayed(look: ServerLook, slot: FollowedSlot): Reason | null {
-  const replayed = look.replayedLsn ?? 0n;
   const { restartLsn } = slot.report;
-  if (restartLsn !== null && restartLsn <= replayed) return null;
+  if (restartLsn !== null && hasReached(look.replayedLsn, restartLsn)) return null;
+  const replayed = look.replayedLsn ?? 0n;
   return { code: 'start_not_replayed', replayed, isPaused: look.replayPaused, start: restartLsn };
 }
 

@@ -51,7 +51,9 @@ function stoppedAtSiteChange(view: View, look: ServerLook, { name, restartLsn }:
   if (view.consul.keys?.slotRequests?.value?.siteSlot?.timeline === timeline) return false;
   const last = asPrimary.polled.look;
   const wasStreaming = physicalSlots(last).some((slot) => slot.name === name && slot.active);
-  const distance = Number(restartLsn - (asPrimary.end ?? last.currentLsn ?? 0n));
+  const end = asPrimary.end ?? last.currentLsn;
+  if (end === null) return false;
+  const distance = Number(restartLsn - end);
   const streamsSinceMs = look.receiver?.sinceWallMs ?? 0;
   const isAtEnd = distance <= shutdownBytes && -distance < defaultWalSegmentBytes;
   return wasStreaming && isAtEnd && streamsSinceMs > 0 && view.nowWallMs - streamsSinceMs >= reconnectMs;

@@ -1,5 +1,5 @@
 import { backoffMs, type BackoffPolicy } from '../../base/backoff.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, type Verdict } from '../../domain/slot.ts';
@@ -118,7 +118,7 @@ function standbysWaiting(view: View, { name: slot, failover, confirmedFlushLsn }
       const canCopy =
         found.method === 'template' &&
         found.position === null &&
-        [...(value?.extras?.templates.values() ?? [])].some((template) => template <= (confirmedFlushLsn ?? 0n));
+        [...(value?.extras?.templates.values() ?? [])].some((template) => hasReached(confirmedFlushLsn, template));
       return (isToCome(found.verdict) && !canCopy) || (isForPostgres && found.method === 'template');
     })
     .map(([name]) => name)

@@ -1,3 +1,4 @@
+import { isPast } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { findSlot, type FollowedSlot, followedSlots } from '../../turn/select.ts';
@@ -36,5 +37,5 @@ export function stuckNativeSlots(view: View, look: ServerLook): readonly Followe
  */
 function mayStayPrepared({ nowMs, memory }: View, { noPrepareBefore, confirmedFlushLsn }: LogicalSlot): boolean {
   if (noPrepareBefore === undefined) return nowMs - memory.native.waitingFor.sinceMs >= heldForMs;
-  return noPrepareBefore < (confirmedFlushLsn ?? 0n);
+  return isPast(confirmedFlushLsn, noPrepareBefore);
 }

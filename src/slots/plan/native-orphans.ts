@@ -1,4 +1,5 @@
 import type { Action } from '../../domain/action.ts';
+import type { Lsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, type Slot, tableSyncSlotPattern } from '../../domain/slot.ts';
@@ -47,7 +48,7 @@ function anchorAction(view: View, look: ServerLook, orphans: readonly Slot[]): A
     first,
   );
   const { database, plugin } = oldest;
-  const target = oldest.confirmedFlushLsn ?? 0n;
+  const target = oldest.confirmedFlushLsn;
   return { kind: 'copy_from_template', slot: walHolderName, template: oldest.name, database, plugin, target };
 }
 
@@ -65,7 +66,7 @@ export function isAnchorNeeded(view: View, look: ServerLook): boolean {
 }
 
 /** Whether a copy of the slot would hold the same WAL and catalog rows. */
-function isWhole(slot: LogicalSlot): boolean {
+function isWhole(slot: LogicalSlot): slot is LogicalSlot & { readonly confirmedFlushLsn: Lsn } {
   const isHolding = slot.confirmedFlushLsn !== null && slot.restartLsn !== null && slot.catalogXmin !== null;
   return isHolding && invalidationOf(slot) === null && slot.walOnDisk !== false;
 }

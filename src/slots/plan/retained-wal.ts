@@ -91,7 +91,8 @@ function logicalFix(view: View, look: ServerLook, name: string): Advice {
 
 /** Unused physical slots. `member_slots_ttl` does not limit the slot of a member whose agent runs. */
 function physicalProblems(view: View, look: ServerLook): readonly Problem[] {
-  const end = positionOf(look) ?? 0n;
+  const end = positionOf(look);
+  if (end === null) return [];
   // Both are more than a failover skips.
   const tooMuch = Math.min(muchWalBytes, Number(look.walFreeBytes ?? Infinity) * 2);
   return physicalSlots(look).flatMap(({ name, active, restartLsn, invalidation }): readonly Problem[] => {

@@ -5,7 +5,7 @@ import { ofPresentCluster } from '../../cluster/upgrades.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Unverified } from '../../domain/former-primary.ts';
 import { awaitsAcknowledgement } from '../../domain/loss.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import { codeOf, type ReasonCode, sentenceOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { type Gap, invalidationOf, isOnLastCopy, type Undone } from '../../domain/slot.ts';
@@ -103,7 +103,7 @@ function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, prom
       if (majorOf(look.versionNum) >= marksConflictsSince) continue;
       const why = 'it was recovered from a copy whose catalog rows were not protected for a time';
       gaps.push({ slot, from, to: null, why, isUnproved: true });
-    } else if (judged?.kind === 'ahead' && here !== null && here <= (ledger?.slots.get(slot)?.consumedTo ?? 0n)) {
+    } else if (judged?.kind === 'ahead' && here !== null && hasReached(ledger?.slots.get(slot)?.consumedTo, here)) {
       // The consumer has the changes in between.
       continue;
     } else if (judged?.kind === 'ahead') {
@@ -254,6 +254,6 @@ function slotsInDoubt(view: View, look: ServerLook): Unverified | null {
   const status = memory.arrivals?.formerStatus ?? memory.lastStatus;
   if (status?.extras == null || status.extras.timeline >= look.timeline) return null;
   const end = finalPosition(view, look, status);
-  if (end !== null && end <= (beginningOf(local, look) ?? 0n)) return null;
+  if (end !== null && hasReached(beginningOf(local, look), end)) return null;
   return { timeline: status.extras.timeline, slots: [...status.extras.logical.keys()] };
 }

@@ -1,4 +1,5 @@
 import { onceForEachPair } from '../../base/once.ts';
+import { isPast } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { type Gap, invalidationOf, type LogicalSlot, tableSyncSlotPattern } from '../../domain/slot.ts';
 import { lossOfTableSync, type TableSync, type TableSyncStage } from '../../domain/table-sync.ts';
@@ -65,7 +66,8 @@ function stageOf(
   const stage: TableSyncStage =
     invalidationOf(slot) !== null ? 'invalidated' : isCopyingTable(look, slot) ? 'copying' : 'catching_up';
   // A copy that keeps failing makes a new slot each time.
-  const isSameSlot = known !== undefined && (view.memory.firstPositions.get(slot.name) ?? 0n) <= known.position;
+  const firstPosition = view.memory.firstPositions.get(slot.name);
+  const isSameSlot = known !== undefined && !isPast(firstPosition, known.position);
   const isSameStage = isSameSlot && (known.stage === 'overdue' ? 'catching_up' : known.stage) === stage;
   const sinceWallMs = isSameStage ? known.sinceWallMs : Math.floor(view.nowWallMs);
   const isOverdue = stage === 'catching_up' && view.nowWallMs - sinceWallMs >= usualCatchUpMs;

@@ -1,3 +1,4 @@
+import { isPast } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { act, type Intent } from '../../turn/intent.ts';
 import { findSlot, type FollowedSlot, freshLook } from '../../turn/select.ts';
@@ -24,6 +25,6 @@ export function planTableSyncs(view: View): readonly Intent[] {
 function advance(look: ServerLook, { name, report, position }: FollowedSlot): readonly Intent[] {
   const local = findSlot(look, name);
   if (local?.type !== 'logical' || local.active || local.confirmedFlushLsn === null) return [];
-  const isDue = local.confirmedFlushLsn < position && local.confirmedFlushLsn < (look.replayedLsn ?? 0n);
+  const isDue = local.confirmedFlushLsn < position && isPast(look.replayedLsn, local.confirmedFlushLsn);
   return isDue ? [act({ kind: 'advance_logical_slot', slot: name, database: report.database, target: position })] : [];
 }

@@ -2,6 +2,7 @@
 // that it continues the old one. The key `status` stays, so slots that the upgrade has not kept are reported as lost.
 
 import { leaderName } from '../../domain/cluster.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import { majorOf } from '../../domain/version.ts';
 import { freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -19,6 +20,6 @@ export function succeedsScope(view: View): boolean {
   const last = keys.leaderHistory?.value?.at(-1);
   const isSameServer = last?.leader === name && keys.roster?.value?.get(name)?.connUrl === connUrl;
   const reached = keys.status?.value?.optime;
-  const isContinued = reached !== undefined && (look.currentLsn ?? 0n) >= reached;
+  const isContinued = reached !== undefined && hasReached(look.currentLsn, reached);
   return isSameServer && isContinued && last.systemIdentifier === former && last.major < majorOf(look.versionNum);
 }

@@ -1,4 +1,4 @@
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, maxLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { hints } from '../../domain/runbook/problems.ts';
@@ -36,7 +36,7 @@ function stillNeeded(
   const held = settings.walReserve;
   if (held === undefined || (end < held.until && nowWallMs - held.sinceWallMs > unusedForMs)) return [];
   // The promotion may have extended its skip.
-  const until = maxLsn(held.until, skipWindow?.beyond ?? 0n);
+  const until = maxKnownLsn(held.until, skipWindow?.beyond);
   return slots.some(({ restartLsn }) => restartLsn !== null && restartLsn < until) ? [{ ...held, until }] : [];
 }
 

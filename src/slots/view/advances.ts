@@ -1,7 +1,7 @@
 import { laneOf } from '../../domain/action-table.ts';
 import { type Action, type ActionOf, isDone, keyOf, type Outcome } from '../../domain/action.ts';
 import { advanceBytes } from '../../domain/advance-cost.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn } from '../../domain/lsn.ts';
 import type { LogicalSlot, SlotPosition } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import { findSlot, followedByName, followedSlots } from '../../turn/select.ts';
@@ -28,7 +28,7 @@ export function isSlotMove(action: Action): boolean {
  */
 function reachableRestart(view: View, name: string): Lsn | null {
   if (!isTemplateName(name)) return followedByName(view).get(name)?.report.restartLsn ?? null;
-  return (followedSlots(view) ?? []).reduce((most, { report }) => maxLsn(most, report.restartLsn ?? 0n), 0n);
+  return (followedSlots(view) ?? []).reduce((most, { report }) => maxKnownLsn(most, report.restartLsn), 0n);
 }
 
 /** Whether an advance can be expected to move the copy's `restart_lsn`, and so to release WAL. */

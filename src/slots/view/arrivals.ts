@@ -1,7 +1,7 @@
 import { onceForLastTwo } from '../../base/once.ts';
 import type { Arrivals } from '../../domain/consumer-memory.ts';
 import { slotLane } from '../../domain/lane.ts';
-import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isTransient, logicalSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -35,7 +35,7 @@ export function arrivalsAfterLook(view: View, look: ServerLook, startedAtMs: num
   // A poll reads the end of the WAL before the slots, so only positions from the previous poll are certainly beyond it.
   const previous = known === arrivals && startedAtMs !== view.local.lookedAtMs ? view.local.look : null;
   for (const [slot, start] of previous === null ? [] : claimedPositions(previous))
-    if (start > maxLsn(end, ahead.get(slot)?.start ?? 0n))
+    if (start > maxKnownLsn(end, ahead.get(slot)?.start))
       ahead.set(slot, { position: known.positions.get(slot) ?? 0n, start });
   const positions = new Map<string, Lsn>();
   for (const [slot, claimed] of claimedPositions(look)) {
@@ -82,8 +82,10 @@ function firstConnections(
     if (position !== undefined && start !== undefined) first.set(slot, { position, start });
     const isMovedByAgent = view.running.has(slotLane(slot)) || view.unconfirmed.has(slotLane(slot));
     // The catch-up moves a slot at most to its last published position.
-    const isBeyondCatchUp = (confirmed.get(slot) ?? Infinity) > (known.formerStatus?.slots.get(slot) ?? 0n);
-    const wasRead = confirmed.get(slot) !== position && !isMovedByAgent && isBeyondCatchUp;
+    const published = known.formerStatus?.slots.get(slot);
+    const current = confirmed.get(slot);
+    const isBeyondCatchUp = current === undefined || published === undefined || current > published;
+    const wasRead = current !== position && !isMovedByAgent && isBeyondCatchUp;
     if (start !== undefined || wasRead) awaited.delete(slot);
   }
   return { awaited, first };

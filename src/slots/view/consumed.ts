@@ -1,6 +1,6 @@
 import { currentStatus } from '../../cluster/members.ts';
 import type { Ledger, LedgerSlot } from '../../domain/local.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { branchPoint } from '../../turn/select.ts';
@@ -37,8 +37,8 @@ function wasReadOnPrimary(view: View, slot: LogicalSlot, position: Lsn): boolean
   const { asPrimary } = view.memory;
   const wasWatched = asPrimary != null && asPrimary.timeline === view.ledger?.slots.get(slot.name)?.primaryTimeline;
   // If the agent was down during the demotion, any move within the primary's WAL counts as made on the primary.
-  const read = wasWatched ? (asPrimary.read.get(slot.name) ?? 0n) : position;
-  return isWithinOwnWal(view, slot, position) && position <= read;
+  const read = wasWatched ? asPrimary.read.get(slot.name) : position;
+  return isWithinOwnWal(view, slot, position) && hasReached(read, position);
 }
 
 /** Whether this server had this very slot as the primary, and the position is in its WAL that the cluster has kept. */
@@ -56,7 +56,7 @@ export function ledgerWithConsumed(ledger: Ledger | null, memories: ReadonlyMap<
   for (const [name, { aheadSinceMs, consumedTo }] of memories) {
     const known = ledger.slots.get(name);
     if (known === undefined || consumedTo === null) continue;
-    const isFurther = aheadSinceMs !== null && consumedTo > (known.consumedTo ?? 0n);
+    const isFurther = aheadSinceMs !== null && !hasReached(known.consumedTo, consumedTo);
     if (!isFurther && known.primaryTimeline === undefined) continue;
     const rest = { ...known };
     delete rest.primaryTimeline;

@@ -1,6 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import type { ConsumerReport, ConsumerWatch, RetentionSample, Stall } from '../../domain/consumer.ts';
-import { type Lsn, minLsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn, minLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, positionOf, type ReplicationClient, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTransient, logicalSlots } from '../../turn/select.ts';
@@ -32,7 +32,8 @@ export function consumerWatchAfterLook(view: View, look: ServerLook): ConsumerWa
   const isSameRun = last?.startedAtWallMs === look.startedAtWallMs && last.timeline === look.timeline;
   const skipped = skippedAfter(view, look, last?.timeline === look.timeline ? (before?.skipped ?? null) : null);
   // A skip is no measure of how fast the WAL grows.
-  const isComparable = (earlier: { readonly end: Lsn }): boolean => isSameRun && earlier.end >= (skipped?.to ?? 0n);
+  const isComparable = (earlier: { readonly end: Lsn }): boolean =>
+    isSameRun && (skipped === null || earlier.end >= skipped.to);
   const samples = samplesAfter(before?.samples.filter(isComparable) ?? [], slots, end, view.nowMs);
   const alarms = alarmsAfter(view, look, before?.alarms ?? new Map(), (slot) => ({
     skipped,
@@ -49,7 +50,7 @@ export function consumerWatchAfterLook(view: View, look: ServerLook): ConsumerWa
     const invalidAt = invalidationPoint(slot, look);
     const { confirmedFlushLsn: confirmed } = slot;
     const earlier = before?.stalls.get(slot.name);
-    const isStill = earlier?.confirmed === confirmed && isComparable(earlier) && (confirmed ?? 0n) < end;
+    const isStill = earlier?.confirmed === confirmed && isComparable(earlier) && !hasReached(confirmed, end);
     const stall = isStill ? earlier : { confirmed, atMs: view.nowMs, end };
     if (invalidAt !== null || connection.isConnected) stalls.set(slot.name, stall);
     const growth =

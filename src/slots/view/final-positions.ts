@@ -3,7 +3,7 @@
 
 import { advanceBytes, withinCatchUp } from '../../domain/advance-cost.ts';
 import type { Status } from '../../domain/cluster.ts';
-import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, minLsn } from '../../domain/lsn.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import type { LastAdvance } from '../../domain/slot.ts';
 import { type FollowedSlot, freshLook, localLogical, publishedSlots } from '../../turn/select.ts';
@@ -30,7 +30,7 @@ export function withFinalPositions({ memory: { asPrimary }, ledger, local }: Vie
     if (saved === undefined || known?.identity !== slot?.identity || known?.incarnation !== report.incarnation)
       continue;
     // Before PostgreSQL 17, a shutdown does not save a position that has moved alone.
-    const last = [saved, slot?.confirmedFlushLsn ?? 0n, beforeStop?.get(name) ?? 0n].reduce(maxLsn);
+    const last = maxKnownLsn(saved, slot?.confirmedFlushLsn, beforeStop?.get(name));
     if (last > position) raised.push([name, last]);
   }
   return raised.length === 0 ? status : { ...status, slots: new Map([...status.slots, ...raised]) };

@@ -1,6 +1,6 @@
 import type { LogicalSlotReport } from '../../domain/cluster.ts';
 import type { Ledger } from '../../domain/local.ts';
-import { formatLsn, type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { formatLsn, hasReached, type Lsn, maxKnownLsn, minLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import type { FollowedSlot } from '../../turn/select.ts';
@@ -27,8 +27,9 @@ export function belongsTo(ledger: Ledger | null, { name, report }: FollowedSlot,
 export function predatesBecause(ledger: Ledger | null, followed: FollowedSlot, local: LogicalSlot): Reason | null {
   // The primary's own slot is behind its first position if a crash or a promotion has set it back.
   const first = minLsn(followed.report.incarnation, followed.position);
-  const position = local.confirmedFlushLsn ?? 0n;
-  if (position < first) return { code: 'older_than_source', of: 'position', at: position, needs: first };
+  const position = local.confirmedFlushLsn;
+  if (position === null || position < first)
+    return { code: 'older_than_source', of: 'position', at: position ?? 0n, needs: first };
   if (belongsTo(ledger, followed, local)) return null;
   const needs = incarnationStart(followed.report);
   return { code: 'older_than_source', of: 'restart position', at: local.restartLsn ?? 0n, needs };
@@ -56,7 +57,9 @@ function described({ plugin, database, twoPhase, twoPhaseAt }: LogicalSlot | Log
  */
 export function twoPhaseBecause(local: LogicalSlot, onPrimary: Lsn | undefined): Reason | null {
   if (!local.twoPhase || onPrimary === undefined || local.twoPhaseAt === onPrimary) return null;
-  const until = maxLsn(local.twoPhaseAt ?? 0n, onPrimary);
-  const clearUntil = maxLsn(local.restartLsn ?? 0n, local.noPrepareBefore ?? 0n);
-  return clearUntil >= until ? null : { code: 'two_phase_at_differs', until };
+  const until = maxKnownLsn(onPrimary, local.twoPhaseAt);
+  // Neither slot says where two-phase decoding began.
+  if (until === 0n) return null;
+  const isClear = hasReached(local.restartLsn, until) || hasReached(local.noPrepareBefore, until);
+  return isClear ? null : { code: 'two_phase_at_differs', until };
 }

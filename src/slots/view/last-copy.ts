@@ -1,5 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
-import { maxLsn } from '../../domain/lsn.ts';
+import { maxKnownLsn } from '../../domain/lsn.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import type { View } from '../../turn/view.ts';
@@ -19,7 +19,7 @@ export function isUsableLastCopy(view: View, copy: LogicalSlot): boolean {
   const lost = currentStatus(view.consul.keys)?.extras?.lost.get(copy.name);
   if (lost === undefined || !isLastCopy(view, copy) || copy.temporary || copy.confirmedFlushLsn === null) return false;
   const position = copy.confirmedFlushLsn;
-  const consumed = maxLsn(lost.from, view.ledger?.slots.get(copy.name)?.consumedTo ?? 0n);
+  const consumed = maxKnownLsn(lost.from, view.ledger?.slots.get(copy.name)?.consumedTo);
   // No agent advances a copy beyond the last published position, so on a former primary the consumer has moved it there.
   const skipsNothing = position <= consumed || isWithinOwnWal(view, copy, position);
   return skipsNothing && lossOf(copy) === null && undecodableBecause(view.ledger, copy) === null;

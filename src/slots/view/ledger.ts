@@ -6,7 +6,7 @@ import { slotsWithKeys } from '../../cluster/slot-keys.ts';
 import type { Outcome } from '../../domain/action.ts';
 import type { LogicalSlotReport, StatusExtras } from '../../domain/cluster.ts';
 import { type Ledger, type LedgerSlot, remainsOf, withClusterSlots } from '../../domain/local.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import type { AlterableSetting, ServerLook, SettingChange } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
@@ -98,7 +98,8 @@ export function ledgerAfterLook(
  */
 function hasJoined(before: LedgerSlot, { restartLsn }: LogicalSlot, report: LogicalSlotReport | undefined): boolean {
   if (report === undefined || restartLsn === null) return false;
-  return report.incarnation > (before.incarnation ?? 0n) && restartLsn >= incarnationStart(report);
+  const isLater = !hasReached(before.incarnation, report.incarnation);
+  return isLater && restartLsn >= incarnationStart(report);
 }
 
 function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): LedgerSlot {

@@ -1,5 +1,5 @@
 import { type Done, isDone } from '../../domain/action.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Slot, SlotPosition } from '../../domain/slot.ts';
 import { findSlot } from '../../turn/select.ts';
@@ -25,7 +25,7 @@ export function withMovedSlots(look: ServerLook, positions: ReadonlyMap<string, 
   return {
     ...look,
     // A standby moves no slot beyond what it has replayed.
-    replayedLsn: look.role === 'standby' ? maxLsn(look.replayedLsn ?? 0n, furthest) : look.replayedLsn,
+    replayedLsn: look.role === 'standby' ? maxKnownLsn(furthest, look.replayedLsn) : look.replayedLsn,
     slots: look.slots.map((slot) => {
       const now = positions.get(slot.name);
       return now === undefined ? slot : movedTo(slot, now);

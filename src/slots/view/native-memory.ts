@@ -5,7 +5,7 @@ import { currentStatus } from '../../cluster/members.ts';
 import type { Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { slotLane } from '../../domain/lane.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import type { IdleSlot, IdleSlotMove, NativeMemory, SyncedFrom, SyncedSlotFlaw } from '../../domain/native.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
@@ -155,7 +155,7 @@ function isBehind(look: ServerLook, followed: readonly FollowedSlot[]): boolean 
   return followed.some(({ name, position }) => {
     const local = findSlot(look, name);
     if (local?.type !== 'logical' || !local.synced || local.confirmedFlushLsn === null) return false;
-    return local.confirmedFlushLsn < position && position <= (look.receivedLsn ?? 0n);
+    return local.confirmedFlushLsn < position && hasReached(look.receivedLsn, position);
   });
 }
 

@@ -1,6 +1,7 @@
 import { onceForEachPair } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { leaderName } from '../../domain/cluster.ts';
+import { isPast } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, Slot, Verdict } from '../../domain/slot.ts';
@@ -108,7 +109,7 @@ function differsBecause({ ledger }: View, followed: FollowedSlot, local: Logical
 
 /** Where the leader does not publish `two_phase_at`, a slot without one waits for an upper bound. It is not replaced for that. */
 function unknownTwoPhaseBecause({ memory }: View, { report }: FollowedSlot, local: LogicalSlot): Reason | null {
-  if (report.twoPhaseAt !== undefined || (local.twoPhaseAt ?? 0n) > 0n) return null;
+  if (report.twoPhaseAt !== undefined || isPast(local.twoPhaseAt, 0n)) return null;
   return twoPhaseBecause(local, memory.native.synced.get(local.name)?.twoPhaseBy);
 }
 

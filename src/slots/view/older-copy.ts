@@ -1,5 +1,5 @@
 import { currentStatus } from '../../cluster/members.ts';
-import { maxLsn } from '../../domain/lsn.ts';
+import { isPast, maxKnownLsn } from '../../domain/lsn.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { detailsEveryMs, writingPollMs } from '../../domain/status-pace.ts';
 import { type Xid, xidPrecedes } from '../../domain/xid.ts';
@@ -21,13 +21,13 @@ export function olderCopyAfterLook({ local, memory, nowMs }: View, look: ServerL
   const mayBeOlder =
     local.look === null ? local.copyInterrupted : before !== null && now !== null && xidPrecedes(now, before);
   if (!mayBeOlder) return memory.olderCopy;
-  return { atMs: nowMs, lsn: maxLsn(furthestOf(look) ?? 0n, memory.lastStatus?.optime ?? 0n) };
+  return { atMs: nowMs, lsn: maxKnownLsn(0n, furthestOf(look), memory.lastStatus?.optime) };
 }
 
 /** Whether the report of this standby's link may date from before such a slot arrived. Only the leader's has a WAL position. */
 export function mayPredateCopy({ consul, memory: { olderCopy }, nowMs }: View, isOfLeader: boolean): boolean {
   if (olderCopy === null || nowMs - olderCopy.atMs >= publishedWithinMs) return false;
-  return !isOfLeader || (currentStatus(consul.keys)?.optime ?? 0n) <= olderCopy.lsn;
+  return !isOfLeader || !isPast(currentStatus(consul.keys)?.optime, olderCopy.lsn);
 }
 
 function oldestCatalogXmin({ slots }: ServerLook): Xid | null {

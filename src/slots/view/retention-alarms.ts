@@ -34,7 +34,8 @@ export function alarmsAfter(
   before: ReadonlyMap<string, RetentionAlarm>,
   trendOf: (slot: LogicalSlot) => Trend,
 ): ReadonlyMap<string, RetentionAlarm> {
-  const end = positionOf(look) ?? 0n;
+  const end = positionOf(look);
+  if (end === null) return before;
   const alarms = new Map<string, RetentionAlarm>();
   for (const slot of logicalSlots(look)) {
     const { name, restartLsn } = slot;

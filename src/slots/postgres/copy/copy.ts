@@ -30,6 +30,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { describeError } from '../../../base/errors.ts';
 import type { CopyResult } from '../../../domain/local.ts';
+import { minLsn } from '../../../domain/lsn.ts';
 import { pinSettings, unpinSettings } from '../../../postgres/conf/pinned-settings.ts';
 import type { ServerControl } from '../../../postgres/control/control.ts';
 import { inheritable, type StartEnvironment, startEnvironmentOf } from '../../../postgres/control/start-environment.ts';
@@ -125,8 +126,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
       mayBeGivenUp: true,
       run: async () => {
         const starts = work.slots.map(({ state }) => state.restartLsn);
-        const first = starts.reduce((a, b) => (a < b ? a : b), starts[0] ?? 0n);
-        if (starts.length > 0) await keepWal(directory, first, work.target.walSegmentBytes);
+        if (starts.length > 0) await keepWal(directory, starts.reduce(minLsn), work.target.walSegmentBytes);
       },
     },
     {

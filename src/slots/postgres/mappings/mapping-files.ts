@@ -2,7 +2,7 @@ import type { Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
-import type { Lsn } from '../../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../../domain/lsn.ts';
 import { type DataDirectory, namesIn } from '../../../postgres/files/data-directory.ts';
 import { nullWhenMissing } from '../../../postgres/files/durable-file.ts';
 import { mappingPosition } from '../../../postgres/files/unreadable-files.ts';
@@ -34,7 +34,7 @@ export function watchMappingFiles({ mappings }: DataDirectory, clock: Clock): ()
       if (was?.mtimeMs === now?.mtimeMs) continue;
       const position = was == null || (now?.size ?? 0) > was.size ? null : (mappingPosition(name) ?? null);
       const harmed = change?.harmed ?? null;
-      change = { harmed: position !== null && position > (harmed ?? 0n) ? position : harmed };
+      change = { harmed: position !== null && !hasReached(harmed, position) ? position : harmed };
     }
     known = files;
   };
