@@ -6,7 +6,7 @@ import {
   secondsToInvalidation,
   type ConsumerReport,
 } from '../domain/consumer.ts';
-import { maxLsn } from '../domain/lsn.ts';
+import { maxKnownLsn } from '../domain/lsn.ts';
 import { currentStatus } from './members.ts';
 
 /** The consumer of one logical slot on the primary. Each figure is null if it is not known or does not apply. */
@@ -45,7 +45,7 @@ function consumersAmong(keys: ClusterKeys, select: (reports: Reports) => Reports
   const leader = key?.session == null ? null : key.value;
   if (leader?.xlogLocation == null) return [];
   const status = currentStatus(keys);
-  const end = maxLsn(leader.xlogLocation, status?.optime ?? 0n);
+  const end = maxKnownLsn(leader.xlogLocation, status?.optime);
   const consumers = [...select(leader.extras?.consumers ?? new Map())].map(([slot, report]): Consumer => {
     // A position is compared with the end of the WAL from the same key, because the two keys are written at different times.
     const [position, endThen] =

@@ -27,7 +27,7 @@ export function patroniRefuses(keys: ClusterKeys, name: string, lacks: bigint | 
   const unlisted = mayLackCommits(keys, null, inPatroni);
   // Only the configuration says whether either would matter.
   if (lead === undefined)
-    return unlisted?.code === 'not_synchronous' || (lacks ?? 0n) > 0n ? { code: 'no_config' } : null;
+    return unlisted?.code === 'not_synchronous' || (lacks !== null && lacks > 0n) ? { code: 'no_config' } : null;
   // With quorum commit, an unlisted standby can win the votes of the listed ones.
   if (unlisted?.code === 'not_synchronous' && lead.quorumCommit !== true) return unlisted;
   const allowed = lead.maximumLagOnFailoverBytes;

@@ -1,7 +1,7 @@
 // How much of the primary's WAL a standby has.
 
 import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts';
-import { type Lsn, maxLsn } from '../domain/lsn.ts';
+import { type Lsn, maxKnownLsn } from '../domain/lsn.ts';
 import { configIn } from './config.ts';
 import { furthestInKey } from './member-position.ts';
 import { currentStatus, flushedThrough, promotesItself } from './members.ts';
@@ -44,7 +44,8 @@ export function lackingOn(keys: ClusterKeys, name: string): bigint | null {
 export function receivedBy(keys: ClusterKeys, name: string, member: Member): Lsn {
   const slot = member.extras?.primarySlotName ?? memberSlotIn(keys, name);
   const flushed = member.extras?.upstream === leaderName(keys) ? flushedThrough(keys, slot) : 0n;
-  return maxLsn(maxLsn(currentStatus(keys)?.slots.get(slot) ?? 0n, flushed), furthestInKey(member));
+  const published = currentStatus(keys)?.slots.get(slot);
+  return maxKnownLsn(furthestInKey(member), flushed, published);
 }
 
 /** The position with which this standby would enter a failover that begins now. */

@@ -6,7 +6,7 @@ import { withinStreamLag } from '../../cluster/standby-lag.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { lagBehind } from '../../domain/lag.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, maxLsn } from '../../domain/lsn.ts';
 import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, isUnready, type SlotVerdict } from '../../domain/slot.ts';
@@ -81,11 +81,9 @@ export function requestedCandidate(view: View): string | null {
   return dueRequest(view)?.candidate ?? null;
 }
 
-/** A standby's position. What it has received counts, since the promotion replays it first. */
+/** A standby's position. What it has received counts, since the promotion replays it first. 0 = unknown, which ranks last. */
 export function furthest(look: ServerLook): Lsn {
-  const received = look.receivedLsn ?? 0n;
-  const replayed = look.replayedLsn ?? 0n;
-  return received > replayed ? received : replayed;
+  return maxKnownLsn(0n, look.receivedLsn, look.replayedLsn);
 }
 
 /**

@@ -1,7 +1,7 @@
 import { leaderName } from '../../domain/cluster.ts';
 import type { DiskState, TermOnDisk } from '../../domain/disk.ts';
 import type { CheckpointFound, Term } from '../../domain/lead.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
@@ -221,9 +221,8 @@ function endOfWal(local: LocalView, { control, isStandby, term }: Cluster): EndO
   if (!isStandbys) return { lsn: checkpointLsn + 1n, isOpen: state !== 'shut down' };
   const { look } = local;
   const isComparable = look?.role === 'standby' && look.timelineMayBeStale !== true;
-  const seen = isComparable && look.timeline === control.timeline ? (look.replayedLsn ?? 0n) : 0n;
-  const known = [seen, minRecoveryEndLsn ?? 0n, checkpointLsn + 1n];
-  return { lsn: known.reduce((a, b) => (a > b ? a : b)), isOpen: false };
+  const seen = isComparable && look.timeline === control.timeline ? look.replayedLsn : null;
+  return { lsn: maxKnownLsn(checkpointLsn + 1n, seen, minRecoveryEndLsn), isOpen: false };
 }
 
 function endOn(line: LeaderTimelines, timeline: number): Lsn | 'open' | 'elsewhere' {

@@ -32,6 +32,7 @@ export function lacksQuorumOfVotes(view: View): Reason | null {
   const look = freshLook(view.local);
   return lacksVotes(keys, view.config, view.self.name, (voter, name) => {
     if (look === null) return false;
+    // If the end of its own WAL is unknown, no voter with WAL on this timeline supports it.
     const own = { timeline: look.timeline, position: furthestOf(look) ?? 0n };
     if (voter.extras !== null)
       return voter.extras.vote?.term === ballot.term && supportsCandidate(keys, name, voter.extras.vote, own);

@@ -1,6 +1,6 @@
 import { isTaggedOut, type Occasion, whyNot } from '../../cluster/candidates.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn, maxKnownLsn, maxLsn } from '../../domain/lsn.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { positionOf, type ReplicationClient, type ServerLook } from '../../domain/server.ts';
@@ -44,7 +44,9 @@ export function isDelayedOnPurpose(keys: ClusterKeys, name: string): boolean {
 
 /** Whether the member has replayed the checkpoint before the roll call. That needs no report, and no backlog is too small. */
 export function hasReplayed(look: ServerLook, name: string, { position }: RollCall): boolean {
-  return (streamOf(look, name)?.replayLsn ?? 0n) >= position;
+  // The leader of a standby cluster makes no checkpoint, so its roll call has no position.
+  if (position === 0n) return true;
+  return hasReached(streamOf(look, name)?.replayLsn, position);
 }
 
 /** A standby this far behind the best one may be dead. With a full socket, its walsender would block the shutdown checkpoint. */
@@ -91,8 +93,10 @@ function streamOf(look: ServerLook, name: string): ReplicationClient | undefined
   return look.replication.find((stream) => stream.state === 'streaming' && isStreamOf(stream, name));
 }
 
-/** What the standby has flushed, also while its replay is delayed. */
+/** What the standby has flushed, also while its replay is delayed; 0 = it has confirmed nothing. */
 function confirmedBy(look: ServerLook, name: string): Lsn {
   const stream = streamOf(look, name);
-  return maxLsn(stream?.flushLsn ?? stream?.replayLsn ?? 0n, findSlot(look, stream?.slotName ?? '')?.restartLsn ?? 0n);
+  const reported = stream?.flushLsn ?? stream?.replayLsn;
+  const slot = findSlot(look, stream?.slotName ?? '');
+  return maxKnownLsn(0n, reported, slot?.restartLsn);
 }

@@ -113,6 +113,7 @@ function eligibleStandbys(view: View, config: DynamicConfig, look: ServerLook): 
     return [
       {
         name,
+        // A standby that has not reported a position counts as the furthest behind.
         position: row.replayLsn ?? 0n,
         nofailover: key.value.tags.nofailover,
         isLate: isOvertaken(view.memory.lead, name),

@@ -1,7 +1,7 @@
 import { equal } from '../../base/equal.ts';
 import { dataIdIn, listedDataOf, syncStateIn } from '../../cluster/sync.ts';
 import type { ListedData, SyncState } from '../../domain/lead.ts';
-import { type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, minLsn } from '../../domain/lsn.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
 import { answeringServer } from '../../turn/health.ts';
@@ -48,12 +48,12 @@ function standbyData(view: View, name: string): ListedData {
     return { ...before, position: minLsn(before.position, furthestOf(look) ?? 0n) };
   const row = look === null || isReplacedStandby(view, name) ? null : ownStreamOf(look, memberStreams, name);
   if (row?.state !== 'streaming') return advanced(before, null, 0n);
-  return advanced(before, dataIdIn(keys, name), maxLsn(row.replayLsn ?? 0n, recordEnd(row.flushLsn)));
+  return advanced(before, dataIdIn(keys, name), maxKnownLsn(recordEnd(row.flushLsn), row.replayLsn));
 }
 
 /** While a member stays listed, its identifier never changes and its position never goes back. */
 function advanced(before: ListedData | null, id: string | null, position: Lsn): ListedData {
-  return { id: before?.id ?? id, position: maxLsn(before?.position ?? 0n, position) };
+  return { id: before?.id ?? id, position: maxKnownLsn(position, before?.position) };
 }
 
 /** The smallest WAL page that PostgreSQL can be built with, and the longest page header. */

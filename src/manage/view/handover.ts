@@ -34,7 +34,7 @@ function newRollCall({ local, memory, nowMs }: View, { sinceMs, rollCall }: Seen
   if (look.role === 'standby') return rollCall === undefined ? { id, atMs: nowMs, position: 0n } : null;
   const atMs = memory.lead.checkpointedAtMs;
   if (atMs === null || atMs < sinceMs || atMs === rollCall?.atMs || (local.lookedAtMs ?? -Infinity) < atMs) return null;
-  return { id, atMs, position: look.currentLsn ?? 0n };
+  return look.currentLsn === null ? null : { id, atMs, position: look.currentLsn };
 }
 
 /** What to remember when a write of the key `sync` begins. */

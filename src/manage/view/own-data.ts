@@ -1,7 +1,7 @@
 import { listedDataOf, replacedBecause } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { FoundData } from '../../domain/lead.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { standbyClusterOf } from '../../slots/view/standby-cluster.ts';
@@ -29,7 +29,8 @@ export function ownDataReplaced(view: View, position: Lsn | null = null): Reason
 
 /** A primary that runs on older data soon writes past the listed position, which does not bring the missing commits back. */
 export function fellShortAfter(view: View, look: ServerLook): Pick<QuorumMemory, 'fellShort'> {
-  const listed = listedDataOf(view.consul.keys, view.self.name)?.position ?? 0n;
+  const listed = listedDataOf(view.consul.keys, view.self.name)?.position;
+  if (listed === undefined) return {};
   const position = look.currentLsn;
   const before = view.memory.lead.quorum.fellShort;
   if (before?.listed === listed) return { fellShort: before };
@@ -39,7 +40,8 @@ export function fellShortAfter(view: View, look: ServerLook): Pick<QuorumMemory,
 function foundData(view: View): FoundData {
   const look = freshLook(view.local);
   if (look !== null) {
-    const position = maxLsn(furthestOf(look) ?? 0n, look.ownWalEnd ?? 0n);
+    // A running server that shows no position counts as short of every listed one.
+    const position = maxKnownLsn(0n, furthestOf(look), look.ownWalEnd);
     return { id: look.dataId ?? null, position: mayBeOvertaken(view, look) ? null : position };
   }
   const server = answeringServer(view.local);

@@ -1,5 +1,6 @@
 import { promiseUnder } from '../../cluster/sync.ts';
 import { type CommitRule, commitRule, implies, parseCommitRule } from '../../domain/commit-rule.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import { confirmsCommits } from '../../domain/service.ts';
 import { waitsForever } from '../../domain/synchronous.ts';
@@ -81,7 +82,7 @@ function proofAfter(
     return isInForce ? { configuredAtMs: configured.atMs, from: null, isComplete: false } : null;
   }
   const from = proof.from ?? look.currentLsn;
-  const arrived = confirming.filter((row) => from !== null && (row.flushLsn ?? row.replayLsn ?? 0n) >= from);
+  const arrived = confirming.filter((row) => from !== null && hasReached(row.flushLsn ?? row.replayLsn, from));
   return { ...proof, from, isComplete: proof.isComplete || arrived.length >= rule.count };
 }
 

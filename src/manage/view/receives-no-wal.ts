@@ -1,4 +1,5 @@
 import { leaderName } from '../../domain/cluster.ts';
+import { hasReached, isPast } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf } from '../../domain/server.ts';
 import type { LeadMemory } from '../../turn/lead-state.ts';
@@ -38,7 +39,7 @@ export function followingRunAfter(before: View, view: View): number | null {
   const look = view.local.look;
   if (look === null || earlier?.startedAtWallMs !== look.startedAtWallMs || followingRun === look.startedAtWallMs)
     return followingRun;
-  const hasAdvanced = earlier.replayedLsn !== null && earlier.replayedLsn < (look.replayedLsn ?? 0n);
+  const hasAdvanced = earlier.replayedLsn !== null && isPast(look.replayedLsn, earlier.replayedLsn);
   return hasAdvanced && streamsFromLeader(before) && streamsFromLeader(view) ? look.startedAtWallMs : followingRun;
 }
 
@@ -63,7 +64,7 @@ export function receivesNoWalBecause(view: View): Reason | null {
   // A standby that restores from an archive gets its WAL file by file.
   if (look?.role !== 'standby' || look.settings.restoresFromArchive || starving === null) return null;
   if (view.nowMs - starving.sinceMs < starvedAfterMs || optime <= (starving.from ?? optime)) return null;
-  const hasAll = (hasProvenWal(view) || isOwnStatus(view)) && (furthestOf(look) ?? 0n) >= optime;
+  const hasAll = (hasProvenWal(view) || isOwnStatus(view)) && hasReached(furthestOf(look), optime);
   return hasAll ? null : { code: 'starved' };
 }
 

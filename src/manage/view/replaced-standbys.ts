@@ -1,5 +1,5 @@
 import { dataIdIn, replacedBecause, standbysUnder } from '../../cluster/sync.ts';
-import { maxLsn } from '../../domain/lsn.ts';
+import { maxKnownLsn } from '../../domain/lsn.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import type { LeadMemory } from '../../turn/lead-state.ts';
 import type { View } from '../../turn/view.ts';
@@ -15,7 +15,7 @@ export function replacedStandbysAfter(view: View, look: ServerLook, streams: Str
   const { keys } = view.consul;
   const isReplaced = (name: string): boolean => {
     const row = ownStreamOf(look, streams, name);
-    const position = row?.flushLsn === undefined ? null : maxLsn(row.flushLsn, row.replayLsn ?? 0n);
+    const position = row?.flushLsn === undefined ? null : maxKnownLsn(row.flushLsn, row.replayLsn);
     return replacedBecause(keys, name, { id: dataIdIn(keys, name), position }) !== null;
   };
   const listed = look.role === 'primary' ? standbysUnder(keys, view.self.name) : [];

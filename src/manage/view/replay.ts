@@ -10,7 +10,9 @@ const behindAfterMs = 3_000;
 
 /** Times how long replay takes to reach what was received. Bytes alone would not tell a burst from a blocked replay. */
 export function backlogAfter({ memory, local, nowMs }: View, look: ServerLook): ReplayBacklog | null {
-  const received = look.receivedLsn ?? 0n;
+  const received = look.receivedLsn;
+  if (received === null) return null;
+  // If the replay position is unknown, all that was received counts as a backlog.
   const replayed = look.replayedLsn ?? 0n;
   if (received - replayed <= incompleteBytes) return null;
   const before = memory.lead.backlog ?? null;

@@ -1,6 +1,6 @@
 import { isBesidePatroni } from '../../cluster/patroni-election.ts';
 import { leaderName, type Member } from '../../domain/cluster.ts';
-import { maxLsn } from '../../domain/lsn.ts';
+import { isPast, maxKnownLsn } from '../../domain/lsn.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import type { LeadMemory, Replies } from '../../turn/lead-state.ts';
@@ -95,11 +95,11 @@ function connected(look: ServerLook, name: string, slot: string | null): Sample 
 
 /** A standby without a connection can still get WAL from the archive, which its key shows. */
 function disconnected(look: ServerLook, member: Member, { replyAtWallMs, flushed: last }: Replies): Sample {
-  const flushed = maxLsn(last, member.xlogLocation ?? 0n);
+  const flushed = maxKnownLsn(last, member.xlogLocation);
   return {
     replyAtWallMs,
     flushed,
-    unconfirmedBytes: maxLsn(furthestOf(look) ?? 0n, flushed) - flushed,
+    unconfirmedBytes: maxKnownLsn(flushed, furthestOf(look)) - flushed,
     isAbsent: true,
   };
 }
@@ -112,7 +112,7 @@ function withSample(before: Replies | undefined, sample: Sample, nowMs: number):
   if (hasReplied || before.unconfirmedBytes === 0n || sample.unconfirmedBytes === 0n) {
     const wasFalseAlarm = before.waitedMs >= lateMs && before.waitedMs < falseAlarmMs;
     // Commits must not wait while a returning standby receives its backlog.
-    const hasBacklog = sample.unconfirmedBytes > 0n && sample.flushed < (before.silentUntil ?? 0n);
+    const hasBacklog = sample.unconfirmedBytes > 0n && isPast(before.silentUntil, sample.flushed);
     const falseAlarmsAtMs = wasFalseAlarm ? [...recent, nowMs] : recent;
     return { ...fresh, silentUntil: hasBacklog ? before.silentUntil : null, falseAlarmsAtMs };
   }

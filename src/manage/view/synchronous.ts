@@ -1,6 +1,6 @@
 import { promiseUnder } from '../../cluster/sync.ts';
 import { parseCommitRule } from '../../domain/commit-rule.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import type { ServerPlan } from '../../domain/managed.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { namesWaitedFor, synchronousStandbys, waitsForever } from '../../domain/synchronous.ts';
@@ -41,7 +41,7 @@ export function synchronousAfter(
     if (row !== undefined && !isOwnStream(memberStreams, row)) continue;
     if (known.has(name)) {
       const from = known.get(name) ?? look.currentLsn;
-      const isThere = from !== null && confirming.has(name) && (row?.replayLsn ?? 0n) >= from;
+      const isThere = from !== null && confirming.has(name) && hasReached(row?.replayLsn, from);
       after.set(name, isThere ? 0n : from);
     } else if (confirming.has(name) && look.checkpointerListens) after.set(name, null);
   }

@@ -1,7 +1,7 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { Acceptance, FailsafeCall } from '../../domain/failsafe.ts';
-import type { Lsn } from '../../domain/lsn.ts';
+import { hasReached, isPast, type Lsn } from '../../domain/lsn.ts';
 import { furthestOf } from '../../domain/server.ts';
 import { mostPassedBytes } from '../../slots/view/positions.ts';
 import { isConsulSilent } from '../../turn/failsafe-acceptance.ts';
@@ -25,7 +25,7 @@ export function believedPositions(
     return { index, positions: new Map() };
   const { logical, ceiling } = status.extras;
   const look = freshLook(view.local);
-  const received = (look === null ? null : furthestOf(look)) ?? 0n;
+  const received = look === null ? null : furthestOf(look);
   // A newer `status` replaces what was told before it.
   const earlier = before?.believed.index === index ? before.believed.positions : new Map<string, Lsn | null>();
   const positions = new Map(earlier);
@@ -34,9 +34,9 @@ export function believedPositions(
     const report = logical.get(name) ?? null;
     const isKnown = published !== undefined || name === memberSlotIn(keys, leader);
     const isSame = (incarnations.get(name) ?? null) === (report?.incarnation ?? null);
-    if (!isKnown || !isSame || position < (published ?? 0n)) continue;
+    if (!isKnown || !isSame || isPast(published, position)) continue;
     // Physical slots never move past the WAL that is here, so they need no such check.
-    if (report !== null && (position > received || (ceiling !== null && position > ceiling))) continue;
+    if (report !== null && (!hasReached(received, position) || (ceiling !== null && position > ceiling))) continue;
     const last = earlier.get(name);
     positions.set(name, last === null || (last !== undefined && position < last) ? null : position);
   }
