@@ -2,7 +2,7 @@ import { currentStatus } from '../../cluster/members.ts';
 import type { Action } from '../../domain/action.ts';
 import { hasPatroni, leaderName } from '../../domain/cluster.ts';
 import { parseCommitRule } from '../../domain/commit-rule.ts';
-import { maxLsn } from '../../domain/lsn.ts';
+import { hasReached, maxKnownLsn } from '../../domain/lsn.ts';
 import { isExcluded, type SlotVerdict } from '../../domain/slot.ts';
 import { writingPollMs } from '../../domain/status-pace.ts';
 import { needsFinalLook } from '../../manage/plan/race.ts';
@@ -83,7 +83,7 @@ function shortestPauseMs(view: View): number {
 }
 
 function hasComeToRest({ local: { look }, memory: { movedAtMs, walMovedAtMs }, nowMs }: View): boolean {
-  if (look?.role === 'standby') return (look.receivedLsn ?? 0n) <= (look.replayedLsn ?? 0n);
+  if (look?.role === 'standby') return look.receivedLsn === null || hasReached(look.replayedLsn, look.receivedLsn);
   return nowMs - Math.max(movedAtMs ?? -Infinity, walMovedAtMs ?? -Infinity) >= confirmationMs;
 }
 
@@ -179,7 +179,8 @@ function awaitsEndOfStream({ streamless, followed, interruption }: LeadMemory): 
 function isFollowingClosely({ consul, local: { look }, memory, verdicts }: View): boolean {
   const optime = currentStatus(consul.keys)?.optime ?? null;
   if (look?.receiver?.status !== 'streaming' || optime === null || verdicts.some(isUnready)) return false;
-  if (maxLsn(optime, look.receivedLsn ?? 0n) - (look.replayedLsn ?? 0n) >= nearBytes) return false;
+  const end = maxKnownLsn(optime, look.receivedLsn);
+  if (look.replayedLsn === null || end - look.replayedLsn >= nearBytes) return false;
   return [...memory.slots.values()].every(
     ({ lastAdvance }) => lastAdvance === null || lastAdvance.reached >= lastAdvance.target,
   );

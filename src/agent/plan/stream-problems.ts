@@ -2,7 +2,7 @@ import { currentStatus } from '../../cluster/members.ts';
 import { repointHint } from '../../cluster/way-back.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import type { Advice } from '../../domain/hints/hint.ts';
-import { formatLsn } from '../../domain/lsn.ts';
+import { formatLsn, isPast } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { hints } from '../../domain/runbook/problems.ts';
@@ -45,15 +45,17 @@ function lacksWalOfIdleLeader(view: View, look: ServerLook, fromMs: number): boo
   const { interruption } = view.memory.lead;
   const ledSinceMs = interruption == null ? -Infinity : (interruption.endedAtMs ?? Infinity);
   const isAlive = view.nowMs - Math.max(fromMs, ledSinceMs) >= timesOf(view).ttl * 1_000;
-  const optime = currentStatus(view.consul.keys)?.optime ?? 0n;
-  return isAlive && !look.settings.restoresFromArchive && (furthestOf(look) ?? optime) < optime;
+  const optime = currentStatus(view.consul.keys)?.optime;
+  const end = furthestOf(look);
+  const isBehind = end !== null && isPast(optime, end);
+  return isAlive && !look.settings.restoresFromArchive && isBehind;
 }
 
 /** The standby has replayed beyond the position at which the cluster left its timeline. A managing agent repairs this itself. */
 function divergence(view: View, look: ServerLook): readonly Problem[] {
   if (view.self.ha === 'manage' || look.role !== 'standby' || look.timelineMayBeStale === true) return [];
   const branch = branchPoint(view, look.timeline);
-  if (branch === null || (look.replayedLsn ?? 0n) <= branch) return [];
+  if (branch === null || !isPast(look.replayedLsn, branch)) return [];
   const what = `the data has diverged from the leader's, which left timeline ${look.timeline} at ${formatLsn(branch)}`;
   return [{ code: 'diverged', severity: 'error', what, fix: hints.diverged.member(siteOf(view)) }];
 }

@@ -7,7 +7,7 @@ import type { ConfigDecoder } from '../../domain/config.ts';
 import type { LoginsToCheck } from '../../domain/consumer-login.ts';
 import type { NotesOnDisk } from '../../domain/disk.ts';
 import type { Ledger } from '../../domain/local.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import { senderCounts } from '../../domain/senders.ts';
@@ -183,7 +183,7 @@ export async function hasNews(
   if (glancing.followsStandbys && !equal(senders, { ...senderCounts(since.replication), behind: 0 })) return true;
   const known = logicalSlots(since).flatMap(({ confirmedFlushLsn }) => confirmedFlushLsn ?? []);
   const hasMoved = confirmed !== known.reduce((sum, position) => sum + position, 0n);
-  const hasWritten = currentLsn - (since.currentLsn ?? 0n) >= newsBytes;
+  const hasWritten = since.currentLsn === null || currentLsn - since.currentLsn >= newsBytes;
   return hasWritten || readableSlots !== known.length || (glancing.followsConsumers && hasMoved);
 }
 
@@ -295,7 +295,7 @@ async function withRecoveredLsn(
     const read = await answerOf(clock, stop, 'read the control file', (signal) => managed.inspect(signal));
     if (!read.ok || read.value.kind !== 'cluster') return trouble;
     const { checkpointLsn, minRecoveryEndLsn } = read.value.control;
-    remembered.recovered = { startedAtWallMs, lsn: maxLsn(checkpointLsn, minRecoveryEndLsn ?? 0n) };
+    remembered.recovered = { startedAtWallMs, lsn: maxKnownLsn(checkpointLsn, minRecoveryEndLsn) };
   }
   return { ...trouble, probed: { ...probed, probe: { ...probed.probe, recoveredLsn: remembered.recovered.lsn } } };
 }

@@ -3,7 +3,7 @@ import { configIn, isPausedIn } from '../../cluster/config.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { tableSyncsAtRisk } from '../../cluster/table-syncs.ts';
 import { leaderName, otherSiteOf, type ClusterKeys, type Member } from '../../domain/cluster.ts';
-import { formatLsn, maxLsn } from '../../domain/lsn.ts';
+import { formatLsn, maxKnownLsn } from '../../domain/lsn.ts';
 import { summarize } from '../status/cluster-summary.ts';
 import { lagCell } from '../status/member-rows.ts';
 import { slotRows } from '../slots/slot-rows.ts';
@@ -107,7 +107,7 @@ function lastHeardOf({ status }: ClusterKeys, leader: Member | null): readonly s
   const { optime = 0n, extras = null } = status?.value ?? {};
   const remote = otherSiteOf(extras);
   if (remote === undefined || remote.atWallMs === 0) return [];
-  const here = maxLsn(optime, maxLsn(leader?.receiveLsn ?? 0n, leader?.replayLsn ?? 0n));
+  const here = maxKnownLsn(optime, leader?.receiveLsn, leader?.replayLsn);
   const heardAt = new Date(remote.atWallMs).toISOString();
   return [
     `The other site last answered at ${heardAt}, when its WAL ended at ${formatLsn(remote.end)}.`,

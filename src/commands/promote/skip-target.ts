@@ -1,6 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import { sizeText } from '../../base/size.ts';
-import { type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn } from '../../domain/lsn.ts';
 import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { defaultWalSegmentBytes, furthestOf, type ServerLook } from '../../domain/server.ts';
 import type { ReadBound, SkipTarget } from '../../domain/skip-target.ts';
@@ -37,7 +37,7 @@ export async function skipTarget(
       );
       return { due: end + mostAheadBytes, bound: assumedBound(look, end, mostAheadBytes) };
     });
-  const beyond = maxLsn(due ?? 0n, given ?? 0n);
+  const beyond = maxKnownLsn(end, due, given);
   if (beyond <= end) return null;
   const extension = { bound: bound ?? assumedBound(look, beyond, leastAheadBytes), atMost: furthestSkip(look) };
   const why: Reason | null = look.privileges.switchWal

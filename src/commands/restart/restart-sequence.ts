@@ -3,6 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import { candidatesFor, whyNot } from '../../cluster/candidates.ts';
 import { configIn } from '../../cluster/config.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import { isUnready } from '../../domain/slot.ts';
 import { askMember } from '../../peer/member-rest.ts';
@@ -100,7 +101,7 @@ async function untilLimitsReplayed(sequence: RestartSequence, leader: ChosenMemb
   if (isPending === true || xlog.location === undefined) return;
   const target = BigInt(xlog.location);
   await until(sequence, (keys) =>
-    (keys.members.get(name)?.value?.replayLsn ?? 0n) >= target
+    hasReached(keys.members.get(name)?.value?.replayLsn, target)
       ? null
       : `${name} has not replayed the restart of ${leader.name}`,
   );

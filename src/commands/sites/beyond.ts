@@ -2,7 +2,7 @@ import { sizeText } from '../../base/size.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { boundOfSite } from '../../cluster/site-bound.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { formatLsn, type Lsn, maxLsn, parseLsn } from '../../domain/lsn.ts';
+import { formatLsn, type Lsn, maxKnownLsn, parseLsn } from '../../domain/lsn.ts';
 import { maxRequestedSkipBytes, type SlotRequests } from '../../domain/slot-requests.ts';
 import { UsageError } from '../failure.ts';
 
@@ -39,7 +39,7 @@ export function beyondRequest(keys: ClusterKeys, beyond: Beyond): NonNullable<Sl
 export function skipNotice(keys: ClusterKeys, requested: Lsn | null, nowWallMs: number): readonly string[] {
   const status = currentStatus(keys);
   if (status === null || (requested === null && status.extras?.remote?.isDemoted === true)) return [];
-  const target = maxLsn(requested ?? 0n, boundOfSite(status, nowWallMs) ?? 0n);
+  const target = maxKnownLsn(status.optime, requested, boundOfSite(status, nowWallMs));
   if (target <= status.optime) return [];
   const skip = `Before it accepts writes, this cluster skips about ${sizeText(target - status.optime)} of WAL, which needs that much disk space on every member.`;
   const advice =

@@ -14,6 +14,7 @@ import {
   type Member,
   type MemberRole,
 } from '../../domain/cluster.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import type { SlotRequests } from '../../domain/slot-requests.ts';
 import { requestOperation } from '../slots/slot-requests.ts';
 import { summarize } from '../status/cluster-summary.ts';
@@ -240,7 +241,8 @@ async function change(
   const leader = leaderName(keys);
   for (const line of listLines(summarize(scope, keys, []), terminal)) terminal.out(line);
   if (isDone(keys)) {
-    if ((keys.status?.value?.optime ?? 0n) < (requests?.beyond?.lsn ?? 0n)) {
+    const beyond = requests?.beyond?.lsn;
+    if (beyond !== undefined && !hasReached(keys.status?.value?.optime, beyond)) {
       terminal.err(
         `${leader} accepts writes, but its WAL has not reached --beyond; consumers may miss changes. See its log`,
       );

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { describeForeignTimeline, type ForeignTimeline, foreignTimelineFix } from '../../domain/foreign-timeline.ts';
-import { type Lsn, parseLsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn, parseLsn } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { historyFileName } from '../files/data-directory.ts';
@@ -40,7 +40,7 @@ export async function foreignTimelineIn(
     if (history === '') break;
     newest = { name, forkedAt: endOfTimeline(switchesIn(history), timeline) };
   }
-  return replayed !== null && (newest?.forkedAt ?? 0n) >= replayed ? null : newest;
+  return replayed !== null && hasReached(newest?.forkedAt, replayed) ? null : newest;
 }
 
 interface ArchivePlace {

@@ -1,5 +1,6 @@
 import { isRunningPrimary } from '../../../cluster/members.ts';
 import { type ClusterKeys, leaderName } from '../../../domain/cluster.ts';
+import { isPast } from '../../../domain/lsn.ts';
 import type { ChangeCause, Tenure } from '../../../domain/records.ts';
 import type { ServerLook } from '../../../domain/server.ts';
 import { closedBecause } from '../../../slots/view/positions.ts';
@@ -117,7 +118,10 @@ function hasRecovered({ leader, outage, view: before }: Witness, view: View, key
   if (seemsToServe(view, keys, name)) return true;
   if (!isRunningPrimary(keys.members.get(name)?.value ?? null)) return false;
   if (leader?.name !== name) return true;
-  const hasWritten = (keys.status?.value?.optime ?? 0n) > (before?.consul.keys?.status?.value?.optime ?? 0n);
+  const optime = keys.status?.value?.optime;
+  // A leader that has published its first position has written too.
+  const earlier = before?.consul.keys?.status?.value?.optime ?? 0n;
+  const hasWritten = isPast(optime, earlier);
   return hasWritten && outage !== null && view.nowMs - outage.sinceMs > lastStatusMs;
 }
 

@@ -1,4 +1,4 @@
-import { type Lsn, maxLsn } from '../../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn } from '../../../domain/lsn.ts';
 import { contentsOf, isRestorePoint, restorePointBytes, restorePointNameAt } from '../../../postgres/wal/wal-record.ts';
 import { lastText } from '../../../slots/postgres/backup/restore-points.ts';
 import { decodeSlotBackup, type SlotBackup } from '../../../slots/postgres/backup/slot-backup.ts';
@@ -34,7 +34,7 @@ export async function lastNote(
 ): Promise<LastNote | null> {
   const { end } = wal;
   const segment = BigInt(wal.segmentBytes);
-  const oldest = maxLsn(inBackup?.lsn ?? 0n, from - silentBytes);
+  const oldest = maxKnownLsn(from - silentBytes, inBackup?.lsn);
   let names: readonly string[] = [];
   let next: Uint8Array = new Uint8Array();
   let inWal: SlotBackup | null = null;

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { sizeText } from '../../../base/size.ts';
 import type { WalRange } from '../../../domain/drill.ts';
-import { type Lsn, maxLsn, minLsn } from '../../../domain/lsn.ts';
+import { isPast, type Lsn, maxLsn, minLsn } from '../../../domain/lsn.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { pause } from '../../../postgres/control/pause.ts';
 import { redoPointIn } from '../../../postgres/files/control-data.ts';
@@ -197,7 +197,7 @@ async function untilEnoughWal(
       return end < comparableFrom || (bytes < enoughWalBytes && nowMs - slot.sinceMs < waitMs);
     };
     // Even without a wait for traffic, a standby needs a moment to replay what the primary has confirmed.
-    const isBehind = slots.some(({ comparableFrom }) => end < (comparableFrom ?? 0n));
+    const isBehind = slots.some(({ comparableFrom }) => isPast(comparableFrom, end));
     if (nowMs >= deadlineMs + (isBehind ? catchUpMs : 0) || !slots.some(isShort)) return watched;
     onProgress('Waiting for WAL to compare');
     await pause(clock, watchEveryMs, signal);

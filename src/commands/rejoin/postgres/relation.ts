@@ -5,7 +5,7 @@
 // records decide, and the last page that both servers should share is compared.
 
 import type { ControlData } from '../../../domain/disk.ts';
-import { type Lsn, maxLsn, minLsn } from '../../../domain/lsn.ts';
+import { isPast, type Lsn, maxKnownLsn, minLsn } from '../../../domain/lsn.ts';
 import { endOfTimeline } from '../../../domain/timeline-end.ts';
 import { timelineOf } from '../../../manage/postgres/data/inspect.ts';
 import { forkBetween, misleadingHistory } from '../../../manage/postgres/rebuild/misleading-history.ts';
@@ -55,7 +55,7 @@ export async function relationTo(
     return { kind: 'diverged', discarded: { from: null, commits: null }, obstacle };
   }
   const isOnAncestor = primary.switches.some((end) => end.timeline === timeline);
-  const reach = maxLsn((await walReach(directory.wal, timeline)) ?? 0n, used);
+  const reach = maxKnownLsn(used, await walReach(directory.wal, timeline));
   const next = minLsn(reach, fork ?? reach);
   const isLeftBehind = !own.hasArchive && (await isRemoved(primary, connection, next, primaryEnd, signal));
   if (fork !== null && (!isOnAncestor || used > fork || (await hasRecord(wal, fork, reach, signal)))) {
@@ -75,7 +75,7 @@ export async function relationTo(
 async function ownTimeline({ directory, control }: OwnData, primary: Primary): Promise<number> {
   const replayed = timelineOf(control);
   const end = endOfTimeline(primary.switches, replayed);
-  if (end !== null && (control.minRecoveryEndLsn ?? 0n) > end) return replayed;
+  if (end !== null && isPast(control.minRecoveryEndLsn, end)) return replayed;
   return Math.max((await ownWal(directory)).timeline, replayed);
 }
 
@@ -86,8 +86,8 @@ function wasPrimary({ state }: ControlData): boolean {
 /** The data may contain the changes up to here. The last page of a standby's WAL can end in old bytes, so it does not count. */
 async function usedEnd({ directory, control, replayed }: OwnData, timeline: number): Promise<Lsn> {
   const written = wasPrimary(control) ? await writtenEnd(directory.wal, timeline) : null;
-  const ends = [written, replayed, control.minRecoveryEndLsn].map((end) => end ?? 0n);
-  return ends.reduce(maxLsn, control.checkpointLsn + BigInt(recordHeaderBytes));
+  const checkpointEnd = control.checkpointLsn + BigInt(recordHeaderBytes);
+  return maxKnownLsn(checkpointEnd, written, replayed, control.minRecoveryEndLsn);
 }
 
 function rewindObstacle({ isRewindable }: ControlData, timeline: number, primary: Primary): string | null {

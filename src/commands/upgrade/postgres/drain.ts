@@ -140,6 +140,7 @@ export async function expectDrained(
   const behind: ConsumerSlot[] = [];
   for (const slot of slots) {
     const look = async (connection: Connection): Promise<void> => {
+      // Of a slot that was not drained, every change counts as waiting.
       const from = confirmed.get(slot.name) ?? 0n;
       await connection.run(limitPeeks(), signal);
       const isBehind = await connection
