@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { timesIn } from '../../cluster/config.ts';
 import { verdictsOn } from '../../cluster/slot-table.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import { isUnready } from '../../domain/slot.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
@@ -69,11 +70,13 @@ export function readinessOf(keys: ClusterKeys, name: string): Readiness {
       .filter(isUnready)
       .map(({ slot }) => slot);
   const missing = missingOn(name);
-  const position = members.get(name)?.value?.receiveLsn ?? 0n;
+  const position = members.get(name)?.value?.receiveLsn ?? null;
+  // Without a position here, no other standby is known to have as much WAL.
+  if (position === null) return { missing, better: null };
   const leader = leaderName(keys);
   const better = [...members].find(([other, { session, value }]) => {
     const isStandby = other !== name && other !== leader && session !== null && value?.role === 'replica';
-    const hasAll = (value?.receiveLsn ?? -1n) >= position;
+    const hasAll = hasReached(value?.receiveLsn, position);
     return isStandby && hasAll && !value.tags.nofailover && missingOn(other).length < missing.length;
   });
   return { missing, better: better?.[0] ?? null };

@@ -54,6 +54,12 @@ test.for<[string, Member, readonly string[]]>([
   expect(readinessOf(keys, 'a').better).toBeNull();
 });
 
+test('a member whose position is unknown is not refused, since the other standby may have less WAL', () => {
+  const unknown = standby(10n, { orders: false }, { receiveLsn: null });
+  const keys = keysWith({ a: unknown, b: standby(9n, { orders: true }) });
+  expect(readinessOf(keys, 'a')).toEqual({ missing: ['orders'], better: null });
+});
+
 test('a member that no agent speaks of may lead', () => {
   expect(readinessOf(noKeys, 'a')).toEqual({ missing: [], better: null });
 });
