@@ -18,8 +18,9 @@ export function unreadyBecause(keys: ClusterKeys, look: ServerLook, name: string
   if (why !== null) return why;
   const stream = streamOf(look, name);
   if (stream === undefined) return { code: 'candidate_not_streaming', member: name };
-  const lag = (positionOf(look) ?? 0n) - (stream.replayLsn ?? 0n);
-  return lag > mostLagBytes ? { code: 'candidate_lags', member: name } : null;
+  const end = positionOf(look);
+  const isNear = end !== null && hasReached(stream.replayLsn, end - mostLagBytes);
+  return isNear ? null : { code: 'candidate_lags', member: name };
 }
 
 /**
