@@ -44,8 +44,10 @@ function standbyData(view: View, name: string): ListedData {
   const look = freshLook(view.local);
   const before = listedDataOf(keys, name);
   // What an inherited member has beyond this server's WAL is lost when it is rewound.
-  if (look?.role === 'standby' && before !== null)
-    return { ...before, position: minLsn(before.position, furthestOf(look) ?? 0n) };
+  if (look?.role === 'standby' && before !== null) {
+    const end = furthestOf(look);
+    return end === null ? before : { ...before, position: minLsn(before.position, end) };
+  }
   const row = look === null || isReplacedStandby(view, name) ? null : ownStreamOf(look, memberStreams, name);
   if (row?.state !== 'streaming') return advanced(before, null, 0n);
   return advanced(before, dataIdIn(keys, name), maxKnownLsn(recordEnd(row.flushLsn), row.replayLsn));

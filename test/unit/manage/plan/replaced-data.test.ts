@@ -10,6 +10,7 @@ import type { ReplicationClient, ServerLook } from '../../../../src/domain/serve
 import { cannotLeadOn } from '../../../../src/manage/plan/acquire.ts';
 import { unfitBecause } from '../../../../src/manage/plan/fitness.ts';
 import { lacksQuorumOfBids, ownVote } from '../../../../src/manage/plan/quorum-votes.ts';
+import { withListedData } from '../../../../src/manage/plan/sync-data.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
   aBid,
@@ -122,6 +123,15 @@ test.each<Partial<MemberExtras>>([
   };
   expect(verdicts({})).toEqual([true, 'beta', undefined]);
   expect(verdicts(extras)).toEqual([false, null, 'candidate_not_synchronous']);
+});
+
+test('a new leader lowers an inherited position to the end of its own WAL only if it knows that end', () => {
+  const inherited = (look: Partial<ServerLook>): bigint | undefined => {
+    const view = managed('beta', { config: strict, keys: vacantKeys({ sync: aKey(sync) }), look });
+    return withListedData(view, { leader: 'beta', standbys: ['alpha'] }).data?.get('alpha')?.position;
+  };
+  expect(inherited(at(listedAt - 8n))).toBe(listedAt - 8n);
+  expect(inherited({ receivedLsn: null, replayedLsn: null })).toBe(listedAt);
 });
 
 describe('the leader', () => {
