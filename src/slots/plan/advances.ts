@@ -15,7 +15,7 @@
 //   ones leave of the standby's allowance (`view/allowance.ts`). At low rates of WAL that is never exhausted.
 
 import type { ActionOf } from '../../domain/action.ts';
-import { type Lsn, minLsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn, minLsn } from '../../domain/lsn.ts';
 import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
@@ -39,6 +39,7 @@ const longestPauseMs = 10_000;
  */
 export function planAdvances(view: View, look: ServerLook, copied: readonly FollowedSlot[]): readonly Intent[] {
   const isSwitchoverDue = dueRequest(view) !== null;
+  const isShort = allowanceLeft(view) <= 0n;
   const intents: Intent[] = [];
   const optional: Advance[] = [];
   for (const followed of copied) {
@@ -53,7 +54,7 @@ export function planAdvances(view: View, look: ServerLook, copied: readonly Foll
       database: copy.database,
       target: followed.position,
     };
-    const unreached = allowanceLeft(view) > 0n ? null : unreachedTarget(view, look, copy);
+    const unreached = isShort ? unreachedTarget(view, look, copy) : null;
     if (isSwitchoverDue || isNecessary(view, followed, copy)) intents.push(act(advance));
     else if (unreached !== null) intents.push(act({ ...advance, target: minLsn(unreached, advance.target) }));
     else optional.push(advance);
@@ -73,9 +74,9 @@ function obstacleTo(view: View, look: ServerLook, target: Lsn, copy: LogicalSlot
   const subject = `slot ${copy.name}`;
   if (copy.active) return hold(subject, { code: 'decoded_here' });
   // The last advance stopped where replay ended. Only a newer look can show further replay.
-  const last = view.memory.slots.get(copy.name)?.lastAdvance ?? null;
-  if (last === null || last.reached >= last.target || isReadDue(view, copy)) return null;
-  const isOutOfReach = minLsn(target, look.replayedLsn ?? 0n) <= (copy.confirmedFlushLsn ?? 0n);
+  if (missedTarget(view, copy) === null || isReadDue(view, copy)) return null;
+  const reach = look.replayedLsn === null ? null : minLsn(target, look.replayedLsn);
+  const isOutOfReach = reach === null || hasReached(copy.confirmedFlushLsn, reach);
   return isOutOfReach ? hold(subject, { code: 'replay_behind' }) : null;
 }
 
@@ -93,10 +94,15 @@ function isNecessary(view: View, followed: FollowedSlot, copy: LogicalSlot): boo
  * The target that the last advance stopped short of, if replay has reached it; else null. That advance was one of several steps, or
  * ended with replay, perhaps just before the record that moves `restart_lsn`. A newer target could be missed again, without end.
  */
-function unreachedTarget({ memory }: View, look: ServerLook, copy: LogicalSlot): Lsn | null {
+function unreachedTarget(view: View, look: ServerLook, copy: LogicalSlot): Lsn | null {
+  const target = missedTarget(view, copy);
+  return target !== null && hasReplayedTo(look, target) ? target : null;
+}
+
+/** Null = the last advance of the copy has reached its target, or there was none. */
+function missedTarget({ memory }: View, copy: LogicalSlot): Lsn | null {
   const last = memory.slots.get(copy.name)?.lastAdvance ?? null;
-  if (last === null || last.reached >= last.target) return null;
-  return hasReplayedTo(look, last.target) ? last.target : null;
+  return last !== null && last.reached < last.target ? last.target : null;
 }
 
 /** Those that have waited longest go first. The last one may overdraw the allowance, so that no advance is too long for it. */
