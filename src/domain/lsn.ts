@@ -23,12 +23,6 @@ export function snapshotFileName(lsn: Lsn): string {
   return `${formatLsn(lsn).replace('/', '-')}.snap`;
 }
 
-/** The further of two positions, either of which may be unknown; null = both are. */
-export function furthestKnown(a: Lsn | null, b: Lsn | null): Lsn | null {
-  if (a === null || b === null) return a ?? b;
-  return maxLsn(a, b);
-}
-
 export function minLsn(a: Lsn, b: Lsn): Lsn {
   return a < b ? a : b;
 }
@@ -37,10 +31,12 @@ export function maxLsn(a: Lsn, b: Lsn): Lsn {
   return a > b ? a : b;
 }
 
-/** The furthest of the positions. Those that are unknown are ignored. */
-export function maxKnownLsn(known: Lsn, ...others: readonly (Lsn | null | undefined)[]): Lsn {
-  let furthest = known;
-  for (const other of others) if (other != null && other > furthest) furthest = other;
+/** The furthest of the positions that are known; null = none is. */
+export function maxKnownLsn(known: Lsn, ...others: readonly (Lsn | null | undefined)[]): Lsn;
+export function maxKnownLsn(...positions: readonly (Lsn | null | undefined)[]): Lsn | null;
+export function maxKnownLsn(...positions: readonly (Lsn | null | undefined)[]): Lsn | null {
+  let furthest: Lsn | null = null;
+  for (const position of positions) if (position != null && !hasReached(furthest, position)) furthest = position;
   return furthest;
 }
 

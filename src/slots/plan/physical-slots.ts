@@ -1,7 +1,7 @@
 import { currentStatus } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import { furthestKnown, type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import { positionOf, type ServerLook } from '../../domain/server.ts';
 import type { PhysicalSlot } from '../../domain/slot.ts';
 import { toldPosition } from '../../turn/failsafe-acceptance.ts';
@@ -184,5 +184,5 @@ function targetOf(view: View, look: ServerLook, name: string): Lsn | null {
 function toldByMember(memory: Memory, [name, { value }]: NamedMember): Lsn | null {
   const inKey = value?.replayLsn ?? value?.xlogLocation ?? null;
   const answered = failsafePositionOf(memory, name);
-  return furthestKnown(inKey, answered);
+  return maxKnownLsn(inKey, answered);
 }

@@ -1,7 +1,7 @@
 import { equal } from '../../base/equal.ts';
 import type { SlotHistoryEntry, Status } from '../../domain/cluster.ts';
 import type { FormerPrimaryReport } from '../../domain/former-primary.ts';
-import { furthestKnown, type Lsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { Undone } from '../../domain/slot.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
@@ -114,7 +114,7 @@ function withReport(
   const rangeOf = (slot: string): readonly Undone[] => {
     // A connected consumer may have read up to the end of the WAL.
     const mayHaveRead = isIdle.has(slot) ? null : end;
-    const to = furthestKnown(read.get(slot) ?? null, mayHaveRead);
+    const to = maxKnownLsn(read.get(slot) ?? null, mayHaveRead);
     return to === null ? [] : [{ slot, from, to }];
   };
   // A server that still runs as a primary reports ever higher positions, so only the first one is recorded.

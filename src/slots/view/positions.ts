@@ -26,7 +26,7 @@
 import { boundOfSite } from '../../cluster/site-bound.ts';
 import { isDone, type Outcome } from '../../domain/action.ts';
 import type { Status } from '../../domain/cluster.ts';
-import { furthestKnown, type Lsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxKnownLsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { PositionMemory } from '../../domain/positions.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
@@ -81,7 +81,7 @@ export function furthestRead({ optime, slots, extras }: Status): Lsn | null {
 export function readOfLeader({ memory }: View, status: Status | null): Lsn | null {
   const reported = failsafeCeiling(memory);
   const published = status === null ? null : furthestRead(status);
-  return furthestKnown(reported, published);
+  return maxKnownLsn(reported, published);
 }
 
 /** The position that a standby must pass if it is promoted now, before clients may write. Null = none, or it is too far ahead. */
@@ -90,7 +90,7 @@ export function dueAtPromotion(view: View): Lsn | null {
   const isUnknown = isStatusLost(view) || (view.memory.lastStatus === null && succeedsUnknownLeader(view));
   if (look !== null && isUnknown && hasConsumerSlots(look)) {
     const highestCeiling = endOfWal(look) + mostAheadBytes;
-    return furthestKnown(highestCeiling, readOfConsumers(view));
+    return maxKnownLsn(highestCeiling, readOfConsumers(view));
   }
   const timeline = look?.timeline;
   return dueHere(view, (status, read, lsn) =>
@@ -117,7 +117,7 @@ function dueHere(view: View, withSuccessors: (status: Status, read: Lsn, end: Ls
 
 /** How far the consumers of the last leader may have read, by the estimate or the operator's word; null = there were none. */
 function readOfConsumers(view: View): Lsn | null {
-  return furthestKnown(estimateWithinReach(view), requestedBeyond(view));
+  return maxKnownLsn(estimateWithinReach(view), requestedBeyond(view));
 }
 
 /** Null = there were no consumers, or the leader's position comes from other data. */
@@ -127,7 +127,7 @@ function estimateWithinReach(view: View): Lsn | null {
   if (ofLeader !== null && ofLeader > reach) return null;
   const ofOtherSite = estimatedBeyond(view);
   if (ofOtherSite === null) return ofLeader;
-  return furthestKnown(ofLeader, minLsn(ofOtherSite, reach));
+  return maxKnownLsn(ofLeader, minLsn(ofOtherSite, reach));
 }
 
 /**
@@ -169,7 +169,7 @@ export function passingOf(view: View): Passing {
   const look = freshLook(view.local);
   if (look?.role !== 'primary' || look.currentLsn === null) return { kind: 'none' };
   const claimed = [...view.memory.positions.ahead.values()];
-  const beyond = claimed.reduce(furthestKnown, readOfFormerLeaders(view, look));
+  const beyond = maxKnownLsn(readOfFormerLeaders(view, look), ...claimed);
   const requested = requestedBeyond(view);
   const isRequestAhead = requested !== null && requested > look.currentLsn;
   // The operator has vouched for this distance.
