@@ -150,6 +150,13 @@ const tasks = {
     await tasks.test(['upgrade', ...args]);
   },
 
+  /** Mutates the deciding code. Arguments: see scripts/mutation/main.ts. */
+  async 'test-mutants'(args) {
+    await installDependencies();
+    // This Node.js runs TypeScript itself.
+    await run(await shippedNode(), [join('scripts', 'mutation', 'main.ts'), ...args]);
+  },
+
   /** What each event costs a consumer, by version and method, as a table. Arguments go to vitest. */
   async 'test-events'(args) {
     process.env.SLOTKEEPER_TEST_PG_MAJORS ??= '13,14,15,16,17,18';

@@ -95,7 +95,7 @@ jobs:
       fail-fast: false
       matrix:
         suites:
-          - checks unit sim model integration
+          - checks mutants unit sim model integration
           - cluster
           - network
           - faults

@@ -13,6 +13,12 @@ import { type Item, openItems, presentVersion, resultsIn, resultTable, store, ty
 const file = join(cacheFolder(), 'release-results.jsonl');
 const interruption = new AbortController();
 
+/** The parts whose items are no test files. */
+const taskOfPart = new Map([
+  ['checks', 'check'],
+  ['mutants', 'test-mutants'],
+]);
+
 /** Runs a task of scripts/tasks.js, unless the check was interrupted. Resolves to whether it succeeded. */
 async function runTask(args: readonly string[], recording?: Recording): Promise<boolean> {
   if (interruption.signal.aborted) return false;
@@ -27,9 +33,11 @@ async function runTask(args: readonly string[], recording?: Recording): Promise<
 }
 
 async function runItems(open: readonly Item[], version: Version): Promise<void> {
-  for (const { part, name } of open.filter((item) => item.part === 'checks')) {
+  for (const { part, name } of open) {
+    const task = taskOfPart.get(part);
+    if (task === undefined) continue;
     const startedMs = performance.now();
-    const hasPassed = await runTask(['check', name]);
+    const hasPassed = await runTask([task, name]);
     const seconds = (performance.now() - startedMs) / 1_000;
     if (!interruption.signal.aborted) store(file, version, { part, name, hasPassed, seconds });
   }
@@ -37,7 +45,7 @@ async function runItems(open: readonly Item[], version: Version): Promise<void> 
     '--reporter=./scripts/release/reporter.ts',
     ...items.map(({ name }) => name),
   ];
-  const ofSuites = open.filter(({ part }) => part !== 'checks' && part !== 'versions');
+  const ofSuites = open.filter(({ part }) => !taskOfPart.has(part) && part !== 'versions');
   const names = new Set(ofSuites.map(({ part }) => part));
   if (names.size > 0) await runTask(['test', ...names, '--release', ...filters(ofSuites)], { file, version });
   const ofVersions = open.filter(({ part }) => part === 'versions');

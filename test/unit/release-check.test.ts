@@ -63,7 +63,7 @@ test('the scheduled workflow runs the checks and every suite, once', () => {
     jobs: { long: { strategy: { matrix: { suites: string[] } } } };
   };
   const scheduled = workflow.jobs.long.strategy.matrix.suites.flatMap((part) => part.split(' '));
-  expect(scheduled.sort()).toEqual(['checks', ...Object.keys(suites)].sort());
+  expect(scheduled.sort()).toEqual(['checks', 'mutants', ...Object.keys(suites)].sort());
 });
 
 describe('the stored results', () => {
