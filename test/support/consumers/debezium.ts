@@ -1,10 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { cached } from '../../sandbox/cache.ts';
-import { run } from '../../sandbox/run.ts';
-import { resolveCommand } from '../../sandbox/server-user.ts';
 import { fileOf, type Following } from './following.ts';
+import { jarsOf } from './maven.ts';
 import { sample, type Place, type Recipe } from './recipe.ts';
 
 const pom = fileURLToPath(new URL('debezium/pom.xml', import.meta.url));
@@ -41,12 +39,6 @@ export async function debezium(more = ''): Promise<Recipe> {
 }
 
 /** The folder with the engine and its dependencies. */
-export async function debeziumJars(): Promise<string> {
-  for (const command of ['mvn', 'javac'])
-    if (resolveCommand(command) === undefined)
-      throw new Error(`no ${command} on the PATH: apt-get install maven default-jdk-headless`);
-  return cached('debezium-3.7.1', async (draft) => {
-    const args = ['--quiet', '--batch-mode', `--file=${pom}`, 'dependency:copy-dependencies'];
-    await run('mvn', [...args, `-DoutputDirectory=${draft}`, '-DincludeScope=runtime'], { timeoutMs: 300_000 });
-  });
+export function debeziumJars(): Promise<string> {
+  return jarsOf(pom, 'debezium-3.7.1');
 }
