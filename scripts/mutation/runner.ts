@@ -13,6 +13,7 @@ import { pathToFileURL } from 'node:url';
 import type { MutantCoverage } from '@stryker-mutator/api/core';
 import { declareClassPlugin, PluginKind } from '@stryker-mutator/api/plugin';
 import {
+  type DryRunOptions,
   type DryRunResult,
   DryRunStatus,
   type MutantRunOptions,
@@ -24,6 +25,7 @@ import {
   TestStatus,
 } from '@stryker-mutator/api/test-runner';
 import { startTests, type Task, type VitestRunner } from '@vitest/runner';
+import { Differences } from './differences.ts';
 import { pureTestFiles } from './subjects.ts';
 
 /** The global through which the instrumented source is controlled. */
@@ -49,18 +51,11 @@ class ResidentRunner implements TestRunner {
     return { reloadEnvironment: false };
   }
 
-  async dryRun(): Promise<DryRunResult> {
-    const tests: TestResult[] = [];
-    for (const file of pureTestFiles()) {
-      instruments.currentTestId = file;
-      const failureMessage = await this.#failureIn(file);
-      const test = { id: file, name: file, fileName: file, timeSpentMs: this.#durationsMs.get(file) ?? 0 };
-      if (failureMessage === null) tests.push({ ...test, status: TestStatus.Success });
-      else tests.push({ ...test, status: TestStatus.Failed, failureMessage });
-    }
-    instruments.currentTestId = undefined;
-    const mutantCoverage = instruments.mutantCoverage ?? { static: {}, perTest: {} };
-    return { status: DryRunStatus.Complete, tests, mutantCoverage };
+  async dryRun({ files = [] }: DryRunOptions): Promise<DryRunResult> {
+    const differences = new Differences();
+    const tests = await differences.during(files, () => this.#runAll(differences));
+    const coverage = instruments.mutantCoverage ?? { static: {}, perTest: {} };
+    return { status: DryRunStatus.Complete, tests, mutantCoverage: differences.narrowed(coverage) };
   }
 
   async mutantRun({ activeMutant, testFilter, hitLimit }: MutantRunOptions): Promise<MutantRunResult> {
@@ -77,6 +72,20 @@ class ResidentRunner implements TestRunner {
       return { status: MutantRunStatus.Killed, killedBy: [file], failureMessage, nrOfTests: index + 1 };
     }
     return { status: MutantRunStatus.Survived, nrOfTests: files.length };
+  }
+
+  async #runAll(differences: Differences): Promise<TestResult[]> {
+    const tests: TestResult[] = [];
+    for (const file of pureTestFiles()) {
+      instruments.currentTestId = file;
+      differences.begin(file);
+      const failureMessage = await this.#failureIn(file);
+      const test = { id: file, name: file, fileName: file, timeSpentMs: this.#durationsMs.get(file) ?? 0 };
+      if (failureMessage === null) tests.push({ ...test, status: TestStatus.Success });
+      else tests.push({ ...test, status: TestStatus.Failed, failureMessage });
+    }
+    instruments.currentTestId = undefined;
+    return tests;
   }
 
   #bestFirst(files: readonly string[], kills: ReadonlyMap<string, number>): readonly string[] {
