@@ -22,8 +22,8 @@ export type LocalData =
   | { readonly kind: 'empty' }
   /** The remains of an interrupted rewind or base backup. */
   | { readonly kind: 'unfinished' }
-  /** A rewind is complete, and the server has not been started since. */
-  | { readonly kind: 'rewound' }
+  /** A rewind is complete, and the server has not been started since. `isLeftBehind`: it needs WAL that is gone. */
+  | { readonly kind: 'rewound'; readonly isLeftBehind: boolean }
   | { readonly kind: 'data'; readonly isRunning: boolean; readonly relation: Relation };
 
 export type Step =
@@ -33,11 +33,15 @@ export type Step =
   | { readonly kind: 'base_backup'; readonly replacesData: boolean; readonly discarded: Discarded | null }
   | { readonly kind: 'refused'; readonly why: string; readonly discarded: Discarded | null };
 
+export const walIsGone = 'the primary has removed WAL that this server needs';
+
 export function chooseStep(local: LocalData, isRebuildAsked: boolean): Step {
   if (local.kind === 'empty' || local.kind === 'unfinished')
     return { kind: 'base_backup', replacesData: false, discarded: null };
-  if (local.kind === 'rewound')
-    return isRebuildAsked ? { kind: 'base_backup', replacesData: true, discarded: null } : { kind: 'follow' };
+  if (local.kind === 'rewound') {
+    if (isRebuildAsked) return { kind: 'base_backup', replacesData: true, discarded: null };
+    return local.isLeftBehind ? { kind: 'refused', why: walIsGone, discarded: null } : { kind: 'follow' };
+  }
   const { relation } = local;
   const discarded = relation.kind === 'diverged' ? relation.discarded : null;
   if (isRebuildAsked) return { kind: 'base_backup', replacesData: true, discarded };
@@ -45,7 +49,7 @@ export function chooseStep(local: LocalData, isRebuildAsked: boolean): Step {
     case 'follows':
       return { kind: local.isRunning ? 'repoint' : 'follow' };
     case 'left_behind':
-      return { kind: 'refused', why: 'the primary has removed WAL that this server needs', discarded };
+      return { kind: 'refused', why: walIsGone, discarded };
     case 'diverged':
       return relation.obstacle === null
         ? { kind: 'rewind', discarded: relation.discarded }

@@ -23,8 +23,8 @@ import { toJson } from '../terminal/json.ts';
 import { progressDisplay } from '../terminal/progress-display.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted } from '../waiting.ts';
-import { chooseStep, type Step } from './choose-step.ts';
-import { localData, refuseLocalPrimary } from './postgres/local-data.ts';
+import { chooseStep, type Step, walIsGone } from './choose-step.ts';
+import { isLeftBehindByRewind, localData, refuseLocalPrimary } from './postgres/local-data.ts';
 import { findPrimary, type Primary } from './postgres/primary.ts';
 import { installSlots, type Replacement, rewind, takeBaseBackup } from './postgres/replace-data.ts';
 import { expectRewindGrants } from './postgres/rewind-grants.ts';
@@ -143,6 +143,8 @@ async function replaceData(how: 'rewind' | 'base_backup', replacement: Replaceme
   }
   say(how === 'rewind' ? 'Rewinding.' : `Taking a base backup of ${primary.name}.`);
   await (how === 'rewind' ? rewind(replacement) : takeBaseBackup(replacement));
+  if (how === 'rewind' && (await isLeftBehindByRewind(host, primary)))
+    throw new Error(`${config.name} is rewound, but ${walIsGone}. Run slotkeeper rejoin --rebuild`);
 }
 
 /** A host without data has no configuration of its own to keep. */

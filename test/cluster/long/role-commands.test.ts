@@ -205,3 +205,37 @@ test('a role without the grants for pg_rewind is refused before any change', { t
   await beta.server.query(/GRANT [^;]*;/.exec(output)![0]);
   expect(await slotkeeper(alpha, 'rejoin', '--force')).toMatch(/with 1 commit.*streams from beta/s);
 });
+
+test('a rewound server that needs WAL from before a spread checkpoint is not started, and --rebuild is named', async () => {
+  const cluster = await clusterForTest({
+    members: oneStandby,
+    settings: { wal_keep_size: '0', log_checkpoints: 'on' },
+  });
+  const alpha = cluster.member('alpha');
+  const beta = cluster.member('beta');
+  await cluster.startAgents();
+  await untilLeads(cluster, 'alpha');
+  await alpha.server.query('create table notes as select generate_series(1, 100000) as id');
+  // This checkpoint's record lies in a later file than its start.
+  const checkpoint = alpha.server.query(`select pg_backup_start('spread')`);
+  await expect.poll(() => alpha.server.logTail(), { timeout: timeoutMs }).toMatch(/checkpoint starting: force wait/);
+  await alpha.server.query('insert into notes values (0); select pg_switch_wal()');
+  await alpha.server.alterSystem({ checkpoint_completion_target: '0' });
+  await checkpoint;
+  await beta.server.untilReplayed(alpha.server);
+  await stallReplication(alpha.server);
+  await alpha.server.query('insert into notes values (1)');
+  await alpha.server.kill();
+  await slotkeeper(beta, 'promote');
+  await beta.server.query('checkpoint');
+
+  for (const words of ['is rewound, but', 'needs a new base backup:']) {
+    const { code, output } = await runCommand(alpha, ['rejoin', '--force']);
+    expect(output).toContain(
+      `${words} the primary has removed WAL that this server needs. Run slotkeeper rejoin --rebuild`,
+    );
+    expect(code).toBe(1);
+    expect(await alpha.server.postmasterPid()).toBeUndefined();
+  }
+  expect(await slotkeeper(alpha, 'rejoin', '--rebuild', '--force')).toContain('alpha streams from beta');
+});

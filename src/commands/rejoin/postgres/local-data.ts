@@ -13,7 +13,7 @@ import type { Host } from '../../host/host-command.ts';
 import { configured } from '../../host/host-settings.ts';
 import type { LocalData } from '../choose-step.ts';
 import { onPrimary, type Primary } from './primary.ts';
-import { relationTo } from './relation.ts';
+import { lacksWalAfterRewind, relationTo } from './relation.ts';
 
 /** Earlier versions cannot change `primary_conninfo` by a reload. */
 const oldestMajor = 13;
@@ -56,7 +56,8 @@ export async function localData(host: Host, primary: Primary, isReplaced: boolea
     throw new Error(`rejoin needs PostgreSQL ${oldestMajor} or later; "Fail over" in the manual lists its steps`);
   const isRunning = (await postmasterPid(directory)) !== null;
   const isBackup = !isRunning && (await isUnstartedBackup(directory));
-  if (disk.isCopy && !isRunning && !isBackup) return { kind: 'rewound' };
+  if (disk.isCopy && !isRunning && !isBackup)
+    return { kind: 'rewound', isLeftBehind: await isLeftBehindByRewind(host, primary) };
   const replayed = isRunning ? ((await ports.server.look(stop).catch(() => null))?.replayedLsn ?? null) : null;
   const hasArchive = (await configured(host)).restore_command !== '';
   const relation = await onPrimary(host, primary.address, (connection) =>
@@ -72,4 +73,11 @@ export async function localData(host: Host, primary: Primary, isReplaced: boolea
       relation: { ...relation, obstacle: 'a backup that was never started cannot be rewound' },
     };
   return { kind: 'data', isRunning, relation };
+}
+
+export async function isLeftBehindByRewind(host: Host, primary: Primary): Promise<boolean> {
+  if ((await configured(host)).restore_command !== '') return false;
+  return onPrimary(host, primary.address, (connection) =>
+    lacksWalAfterRewind(primary, connection, host.work.place.directory, host.stop),
+  );
 }

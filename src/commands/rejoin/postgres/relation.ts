@@ -12,6 +12,7 @@ import { forkBetween, misleadingHistory } from '../../../manage/postgres/rebuild
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { unless } from '../../../postgres/connection/expected-error.ts';
 import { sqlstate } from '../../../postgres/connection/sqlstate.ts';
+import { backupStart } from '../../../postgres/files/backup-label.ts';
 import { type DataDirectory, walFileName } from '../../../postgres/files/data-directory.ts';
 import { readWal, walEnd } from '../../../postgres/sql/read-wal.ts';
 import { timelineOfFile } from '../../../postgres/wal/copy-wal.ts';
@@ -69,6 +70,27 @@ export async function relationTo(
     return { kind: 'diverged', discarded: { from: null, commits: null }, obstacle };
   }
   return { kind: isLeftBehind ? 'left_behind' : 'follows' };
+}
+
+/**
+ * Whether rewound data needs WAL that neither server has. Its recovery begins where the last common checkpoint began, and
+ * pg_rewind deletes the files before that checkpoint's record unless the primary has them too.
+ */
+export async function lacksWalAfterRewind(
+  primary: Primary,
+  connection: Connection,
+  directory: DataDirectory,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const start = await backupStart(directory);
+  const primaryEnd = (await connection.run(walEnd(), signal)).lsn;
+  if (start === null || primaryEnd === null) return false;
+  const wal = await walSource(directory, primary.segmentBytes);
+  for (let at = start.lsn; at < primaryEnd; at += BigInt(primary.segmentBytes)) {
+    const isHere = (await wal.read(at, 1)).length > 0;
+    if (!isHere) return (await readOnPrimary(primary, connection, at, 1, signal)) === null;
+  }
+  return false;
 }
 
 /** A standby can hold files of the primary's timeline although it has replayed an earlier one past its end. */

@@ -16,7 +16,8 @@ test.each<[string, LocalData, string, string]>([
   ['one whose WAL is gone', data({ kind: 'left_behind' }), 'refused', 'base_backup'],
   ['no data', { kind: 'empty' }, 'base_backup', 'base_backup'],
   ['an interrupted rewind', { kind: 'unfinished' }, 'base_backup', 'base_backup'],
-  ['a completed rewind', { kind: 'rewound' }, 'follow', 'base_backup'],
+  ['a completed rewind', { kind: 'rewound', isLeftBehind: false }, 'follow', 'base_backup'],
+  ['one that lacks WAL', { kind: 'rewound', isLeftBehind: true }, 'refused', 'base_backup'],
 ])('the step for %s', (_what, local, usual, withRebuild) => {
   expect([chooseStep(local, false).kind, chooseStep(local, true).kind]).toEqual([usual, withRebuild]);
 });
