@@ -43,7 +43,7 @@ export function writeUpstream(work: ManagedContext, plan: ServerPlan, major: num
 
 /**
  * Updates the other settings of a standby (its account, `recovery_conf`), if it already streams from the planned
- * upstream. Only `follow` changes the upstream.
+ * upstream, or from none as planned. Only `follow` changes the upstream.
  */
 export function refreshUpstream(work: ManagedContext, plan: ServerPlan, major: number): Promise<boolean> {
   return work.alone(async () => {
@@ -54,8 +54,10 @@ export function refreshUpstream(work: ManagedContext, plan: ServerPlan, major: n
 }
 
 function streamsAsPlanned(text: string, { upstream }: ServerPlan): boolean {
-  if (upstream === null) return false;
-  const { host, port } = upstreamOf(settingIn(text, 'primary_conninfo') ?? '');
+  const conninfo = settingIn(text, 'primary_conninfo');
+  // The upstream may only be unknown. A file without the setting proves nothing, because another file may have it.
+  if (upstream === null) return conninfo === '';
+  const { host, port } = upstreamOf(conninfo ?? '');
   const isSame = isSameHost(upstream.host, host) && port === upstream.port;
   return isSame && (settingIn(text, 'primary_slot_name') ?? '') === (upstream.slot ?? '');
 }
