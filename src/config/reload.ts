@@ -29,6 +29,7 @@ const consulParts: Readonly<Record<string, keyof ConsulConfig>> = {
   service_tags: 'serviceTags',
   service_check_interval: 'serviceCheckIntervalSeconds',
   service_check_tls_server_name: 'serviceCheckTlsServerName',
+  service_max_lag: 'serviceMaxLagBytes',
   service_slots_status: 'serviceSlotsStatus',
   monitoring_check: 'checksOwnSlots',
   fast_failover: 'fastFailover',

@@ -98,6 +98,12 @@ describe('a file that is read again', () => {
     expect({ ...config, unused: [], notes: [] }).toEqual({ ...running, unused: [], notes: [] });
   });
 
+  it('names consul.service_max_lag when it is added or removed', () => {
+    const limited = changed('token: first', 'token: first, service_max_lag: 1024');
+    expect(adopt(running, limited).kept).toEqual(['consul.service_max_lag']);
+    expect(adopt(limited, running).kept).toEqual(['consul.service_max_lag']);
+  });
+
   it('does not become one for the other mode', () => {
     const read = changed('ha: manage', 'ha: observe');
     const { config, kept } = adopt(running, read);
