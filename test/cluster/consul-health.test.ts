@@ -9,9 +9,11 @@ import { signalProcess } from '../sandbox/system.ts';
 import { untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { recordChecks } from '../support/check-record.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { editFile } from '../support/member-file.ts';
 import { passingInstances, type ServiceCheck, serviceChecks } from '../support/services.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
+import { testWhere } from '../support/where.ts';
 
 // Consul itself would copy a new text to the catalog after about five minutes.
 const waiting = { timeout: 60_000, interval: 200 };
@@ -154,29 +156,32 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
     await expect.poll(() => routed('replica'), waiting).toEqual(['test/beta', 'test/gamma']);
   });
 
-  test('reports a hung standby whose slot and application name are not those of its member', async () => {
-    const [primary, standby] = [cluster().member('alpha').server, cluster().member('gamma').server];
-    await primary.query(`select pg_create_physical_replication_slot('sb_two', true)`);
-    await standby.alterSystem({ primary_conninfo: primary.conninfo('walreceiver'), primary_slot_name: 'sb_two' });
-    const receivers = () =>
-      standby.query<{ pid: number }>(
-        `select pid from pg_stat_wal_receiver where slot_name = 'sb_two' and status = 'streaming'`,
-      );
-    await expect.poll(receivers, waiting).toHaveLength(1);
-    await expect
-      .poll(async () => (await cluster().read()).members.get('gamma')?.value?.extras?.primarySlotName, waiting)
-      .toBe('sb_two');
-    await untilChecks(all, 'passing', 'both slots survive');
-    const [{ pid } = { pid: NaN }] = await receivers();
-    signalProcess(pid, 'SIGSTOP');
-    try {
-      await primary.query(`select pg_logical_emit_message(true, 'test', 'x')`);
-      await untilTexts('gamma has stopped confirming WAL');
-    } finally {
-      signalProcess(pid, 'SIGCONT');
-    }
-    await untilChecks(all, 'passing', 'both slots survive');
-  });
+  testWhere(!isCiSelection)(
+    'reports a hung standby whose slot and application name are not those of its member',
+    async () => {
+      const [primary, standby] = [cluster().member('alpha').server, cluster().member('gamma').server];
+      await primary.query(`select pg_create_physical_replication_slot('sb_two', true)`);
+      await standby.alterSystem({ primary_conninfo: primary.conninfo('walreceiver'), primary_slot_name: 'sb_two' });
+      const receivers = () =>
+        standby.query<{ pid: number }>(
+          `select pid from pg_stat_wal_receiver where slot_name = 'sb_two' and status = 'streaming'`,
+        );
+      await expect.poll(receivers, waiting).toHaveLength(1);
+      await expect
+        .poll(async () => (await cluster().read()).members.get('gamma')?.value?.extras?.primarySlotName, waiting)
+        .toBe('sb_two');
+      await untilChecks(all, 'passing', 'both slots survive');
+      const [{ pid } = { pid: NaN }] = await receivers();
+      signalProcess(pid, 'SIGSTOP');
+      try {
+        await primary.query(`select pg_logical_emit_message(true, 'test', 'x')`);
+        await untilTexts('gamma has stopped confirming WAL');
+      } finally {
+        signalProcess(pid, 'SIGCONT');
+      }
+      await untilChecks(all, 'passing', 'both slots survive');
+    },
+  );
 
   test('reports a dead host in the checks of the living members', async () => {
     // This state lasts while gamma's session expires, so the test need not wait for both in turn.

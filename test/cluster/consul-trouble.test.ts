@@ -11,6 +11,7 @@ import {
   untilReady,
 } from '../support/cluster-state.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { clusterMajors } from '../support/majors.ts';
 
 /**
@@ -121,6 +122,9 @@ describe.each(clusterMajors())('trouble with Consul, PostgreSQL %i', (major) => 
     await untilPositionsGoOn();
     await expectUntouched();
   });
+
+  // In CI, consul-health stops the agent of a primary.
+  if (isCiSelection) return;
 
   test('an agent that is told to stop hands over at once and leaves PostgreSQL as it is', async () => {
     const { agent } = member('alpha');

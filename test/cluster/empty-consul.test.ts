@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { timeoutMs } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 
 describe('ha: manage, when Consul is replaced by an empty one', { timeout: 4 * timeoutMs }, () => {
@@ -20,6 +21,9 @@ describe('ha: manage, when Consul is replaced by an empty one', { timeout: 4 * t
     await eventually(async () => (await cluster().read()).terms !== null, { what: 'a new term', timeoutMs });
     expect(await untilWhole(cluster())).toBe(roles.leader);
   });
+
+  // In CI, sim/lead/rescue has this case.
+  if (isCiSelection) return;
 
   test('a standby leads only by the command that status prints', async () => {
     const [leader, standby] = [member(roles.leader), member(roles.standby)];

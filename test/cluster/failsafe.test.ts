@@ -4,6 +4,7 @@ import { leaderName } from '../../src/domain/cluster.ts';
 import { askAgent, timeoutMs } from '../support/cluster-state.ts';
 import { twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
 
 /** The longest lease that a leader can have here, in which it stops when it is not agreed with any more. */
@@ -96,6 +97,9 @@ describe('failsafe_mode, with Consul frozen', { timeout: 4 * timeoutMs }, () => 
     expect(await untilWhole()).toBe(leader);
     await untilMoreRows(20);
   });
+
+  // In CI, network/apart has a leader that stops without Consul.
+  if (isCiSelection) return;
 
   test('it stops when one member does not answer any more, and is read from while Consul is away', async () => {
     cluster().consul.freeze();

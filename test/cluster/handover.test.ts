@@ -11,6 +11,7 @@ import { completePostgres } from '../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
 import { doctorFindings, waiting, whileArchiving } from '../support/next-primary.ts';
+import { testWhere } from '../support/where.ts';
 
 describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
   'a planned handover, PostgreSQL $version',
@@ -132,7 +133,7 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       await expect.poll(found, waiting).toEqual([expect.stringContaining(`could not stream from ${candidate.name}`)]);
     });
 
-    test('does not stop the primary for a dead candidate', async () => {
+    testWhere(!isCiSelection)('does not stop the primary for a dead candidate', async () => {
       const started = await startOf(leader);
       await whileFrozen(candidate, switchOver);
       expect(await startOf(leader)).toEqual(started);
@@ -195,31 +196,34 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       await leader.agent.start();
     });
 
-    test('is refused if the candidate lacks its required watchdog, and flush ends the request', async () => {
-      const restartWith = async (mode: string): Promise<void> => {
-        await candidate.agent.stop();
-        await editFile(candidate, (file) =>
-          Object.assign(file, { watchdog: { mode, device: flag(candidate, 'missing') } }),
+    testWhere(!isCiSelection)(
+      'is refused if the candidate lacks its required watchdog, and flush ends the request',
+      async () => {
+        const restartWith = async (mode: string): Promise<void> => {
+          await candidate.agent.stop();
+          await editFile(candidate, (file) =>
+            Object.assign(file, { watchdog: { mode, device: flag(candidate, 'missing') } }),
+          );
+          await candidate.agent.start();
+          await untilWhole(cluster());
+        };
+        const started = await startOf(leader);
+        await restartWith('required');
+        await request();
+        await eventually(
+          async () =>
+            (await cluster().read()).members.get(leader.name)?.value?.extras?.handoverWaits?.includes('watchdog'),
+          { what: 'the leader to report the watchdog', timeoutMs },
         );
-        await candidate.agent.start();
-        await untilWhole(cluster());
-      };
-      const started = await startOf(leader);
-      await restartWith('required');
-      await request();
-      await eventually(
-        async () =>
-          (await cluster().read()).members.get(leader.name)?.value?.extras?.handoverWaits?.includes('watchdog'),
-        { what: 'the leader to report the watchdog', timeoutMs },
-      );
-      expect(await slotkeeper(leader, 'flush', 'switchover', '--force')).toContain('Success');
-      await expect(slotkeeper(leader, 'switchover', '--force', '--candidate', candidate.name)).rejects.toThrow(
-        'watchdog',
-      );
-      expect((await cluster().read()).failover).toBeNull();
-      expect(await startOf(leader)).toEqual(started);
-      await restartWith('off');
-    });
+        expect(await slotkeeper(leader, 'flush', 'switchover', '--force')).toContain('Success');
+        await expect(slotkeeper(leader, 'switchover', '--force', '--candidate', candidate.name)).rejects.toThrow(
+          'watchdog',
+        );
+        expect((await cluster().read()).failover).toBeNull();
+        expect(await startOf(leader)).toEqual(started);
+        await restartWith('off');
+      },
+    );
 
     test('is attempted once if pre_promote fails on the synchronous standby', async () => {
       await slotkeeper(leader, 'edit-config', '--force', '--set', 'synchronous_mode=true');

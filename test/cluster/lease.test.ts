@@ -6,9 +6,11 @@ import { readGuard } from '../../src/manage/lifeline/guard-file.ts';
 import { startedAt, timeoutMs } from '../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
+import { testWhere } from '../support/where.ts';
 
 const [postgres] = await completePostgres();
 
@@ -76,40 +78,46 @@ describe('the extended lease', { timeout: 4 * timeoutMs }, () => {
     expect(await startedAt(server)).toBe(before);
   });
 
-  test('a restarted agent is a new witness, and the vouchers of the former one renew no lease', async () => {
-    const leader = await untilEvictable();
-    const { server } = cluster().member(leader);
-    const { agent } = [...cluster().members.values()].find((member) => member.server !== server)!;
-    const former = await eventually(witnessSession, { what: 'a witness', timeoutMs });
-    await agent.stop();
-    await agent.start();
-    await eventually(async () => ((await witnessSession()) ?? former) !== former, { what: 'a new witness', timeoutMs });
-    await untilEvictable();
+  testWhere(!isCiSelection)(
+    'a restarted agent is a new witness, and the vouchers of the former one renew no lease',
+    async () => {
+      const leader = await untilEvictable();
+      const { server } = cluster().member(leader);
+      const { agent } = [...cluster().members.values()].find((member) => member.server !== server)!;
+      const former = await eventually(witnessSession, { what: 'a witness', timeoutMs });
+      await agent.stop();
+      await agent.start();
+      await eventually(async () => ((await witnessSession()) ?? former) !== former, {
+        what: 'a new witness',
+        timeoutMs,
+      });
+      await untilEvictable();
 
-    let vouchers = 0;
-    agent.process().signal('SIGSTOP');
-    cluster().consul.freeze();
-    try {
-      // The long lease outlasts this wait, so only the end of the short one can stop the server.
-      await eventually(
-        async () => {
-          vouchers += await vouch(server.connUrl(), former).then(
-            () => 1,
-            () => 0,
-          );
-          return (await server.postmasterPid()) === undefined;
-        },
-        { what: 'the fence', timeoutMs: 40_000 },
-      );
-    } finally {
-      cluster().consul.thaw();
-      agent.process().signal('SIGCONT');
-    }
-    expect(vouchers).toBeGreaterThan(0);
-    await untilWhole(cluster());
-  });
+      let vouchers = 0;
+      agent.process().signal('SIGSTOP');
+      cluster().consul.freeze();
+      try {
+        // The long lease outlasts this wait, so only the end of the short one can stop the server.
+        await eventually(
+          async () => {
+            vouchers += await vouch(server.connUrl(), former).then(
+              () => 1,
+              () => 0,
+            );
+            return (await server.postmasterPid()) === undefined;
+          },
+          { what: 'the fence', timeoutMs: 40_000 },
+        );
+      } finally {
+        cluster().consul.thaw();
+        agent.process().signal('SIGCONT');
+      }
+      expect(vouchers).toBeGreaterThan(0);
+      await untilWhole(cluster());
+    },
+  );
 
-  test('a member that cannot log in to the primary is no witness until it can', async () => {
+  testWhere(!isCiSelection)('a member that cannot log in to the primary is no witness until it can', async () => {
     const leader = cluster().member(await untilEvictable());
     const { name, agent } = [...cluster().members.values()].find((member) => member.name !== leader.name)!;
     const editRules = async (edit: (rules: string[]) => unknown) => {

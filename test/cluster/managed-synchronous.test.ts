@@ -10,6 +10,7 @@ import { run } from '../sandbox/run.ts';
 import { timeoutMs, untilLeads } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../support/managed-cluster.ts';
 
@@ -133,6 +134,9 @@ describe('ha: manage, synchronous_mode', { timeout: 4 * timeoutMs }, () => {
     );
     expect(await serverOf(name).isInRecovery()).toBe(true);
   }
+
+  // In CI, sim/lead/replaced has these cases.
+  if (isCiSelection) return;
 
   test('a standby that was set back to a snapshot does not lead before it is listed again', async () => {
     const leader = (await cluster().read()).leader?.value ?? '';

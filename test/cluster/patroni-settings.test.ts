@@ -6,6 +6,7 @@ import type { SandboxMember } from '../sandbox/cluster.ts';
 import { askAgent, slotsOn, timeoutMs, untilSlots } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { managedMajors } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
@@ -134,6 +135,9 @@ describe("Patroni's settings on real servers", { timeout: 4 * timeoutMs }, () =>
     expect((await events()).match(/ copy /g)).toEqual(copies);
     expect(await gamma.agent.log()).not.toMatch(/rewind|rewound/i);
   });
+
+  // In CI, site-change has a standby cluster.
+  if (isCiSelection) return;
 
   test('a member restarted under a new scope leads a standby cluster, which finds the primary among several hosts', async () => {
     const [alpha, beta, gamma] = members();

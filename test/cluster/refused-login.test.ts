@@ -7,6 +7,7 @@ import type { SandboxCluster, SandboxMember } from '../sandbox/cluster.ts';
 import { timeoutMs, untilProblem } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
 import { editFile } from '../support/member-file.ts';
@@ -75,6 +76,9 @@ describe('ha: manage, servers that refuse their agents', { timeout: 4 * timeoutM
     await cluster().startAgents('beta');
     expect(await untilWhole(cluster())).toBe('alpha');
   });
+
+  // In CI, sim/lead/liveness locks the agents out of a running cluster.
+  if (isCiSelection) return;
 
   test('both keep serving through restarts of their agents', async () => {
     const members = [alpha(), beta()];

@@ -3,7 +3,7 @@ import type { Rule } from './violation.ts';
 
 /** The number of histories in the usual sweeps: `seeds.test.ts` and `lead/lead-seeds.test.ts`. */
 export const sweepSizes = { slots: 200, lead: 120 } as const;
-export const sweepSizesInCi = { slots: 70, lead: 40 } as const;
+export const sweepSizesInCi = { slots: 70, lead: 20 } as const;
 type Sweep = keyof typeof sweepSizes;
 
 /** In how many histories of a sweep the premise must occur. About a third of what is observed, as histories follow the agent. */

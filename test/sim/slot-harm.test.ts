@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import type { AgentPorts } from '../../src/agent/agent-ports.ts';
 import type { TxnOperation } from '../../src/consul/port.ts';
-import { oneInCi } from '../support/extent.ts';
+import { isCiSelection, oneInCi } from '../support/extent.ts';
 import { withoutGaps } from './mutants.ts';
 import { seedsOf } from './seed-range.ts';
 import { graceSeconds, type HarmReport, runHarmSeed } from './slot-harm.ts';
 
-const { from, to } = seedsOf(process.env['SLOTKEEPER_HARM_SEEDS'] ?? '15');
+const { from, to } = seedsOf(process.env['SLOTKEEPER_HARM_SEEDS'] ?? (isCiSelection ? '5' : '15'));
 
 test('no undelivered change disappears early or without a record', { timeout: 0 }, async () => {
   const reports: HarmReport[] = [];

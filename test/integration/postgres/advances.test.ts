@@ -10,6 +10,7 @@ import { logicalSlots } from '../../../src/turn/select.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { slotNames } from '../../support/many-slots.ts';
 import { testWhere } from '../../support/where.ts';
 import { eachPostgres, localServer, never, superuser } from './servers.ts';
@@ -21,7 +22,9 @@ const slots = [...slotNames(39), 'null'].map((name, index) => ({
   plugin: 'pgoutput',
 }));
 
-describe.each(await eachPostgres())('40 slots and 12 connections on PostgreSQL $version', (postgres) => {
+const tested = oneInCi('last', await eachPostgres());
+
+describe.each(tested)('40 slots and 12 connections on PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: PostgresServer;
   let standby: PostgresServer;

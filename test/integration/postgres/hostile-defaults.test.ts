@@ -10,6 +10,7 @@ import type { Statement } from '../../../src/postgres/connection/statement.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { testWhere } from '../../support/where.ts';
 import { eachPostgres, localServer, logicalSlot, never, settingsFor, superuser, whileLogging } from './servers.ts';
 
@@ -45,7 +46,9 @@ const newer: readonly (readonly [since: number, name: string, value: string])[] 
 const patient = { connectTimeoutMs: 10_000, statementTimeoutMs: 0 };
 const statement = (text: string): Statement<null> => ({ verb: text, text, values: [], read: () => null });
 
-describe.each(await eachPostgres())('sessions on PostgreSQL $version', (postgres) => {
+const tested = oneInCi('last', await eachPostgres());
+
+describe.each(tested)('sessions on PostgreSQL $version', (postgres) => {
   const { major } = postgres;
   const settings = Object.entries(hostile)
     .concat(newer.flatMap(([since, name, value]) => (major >= since ? [[name, value]] : [])))

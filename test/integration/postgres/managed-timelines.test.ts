@@ -5,6 +5,8 @@ import { writeOwned } from '../../sandbox/base-backup.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
+import { testWhere } from '../../support/where.ts';
 import { allowed, type ManagedMember, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 
@@ -153,37 +155,40 @@ describe('a rewind from a timeline that the source does not have', () => {
     await expect.poll(() => values(standby), { timeout: 30_000 }).toEqual(['kept', 'last', 'new']);
   });
 
-  test("is not blamed on the data if the source's history file is missing or unreadable", async () => {
-    const { source: former, promoted } = await threeMembers();
-    await promoted.server.promote(9, 1, null, never);
-    await former.query("insert into t values ('undone')");
-    await former.server.stop('fast', never);
-    const history = join(promoted.dataDir, 'pg_wal', '00000002.history');
-    const rewind = () => former.server.rewind(upstreamOf(promoted), promoted.url, never);
-    const refusal = {
-      trouble: 'refused',
-      message: expect.stringMatching(/history of promoted is not readable.*00000002\.history/) as string,
-    };
-    await rename(history, `${history}.away`);
-    await expect(rewind()).rejects.toMatchObject(refusal);
-    await rename(`${history}.away`, history);
-    await chmod(history, 0);
-    await expect(rewind()).rejects.toMatchObject(refusal);
-    await chmod(history, 0o600);
+  testWhere(!isCiSelection)(
+    "is not blamed on the data if the source's history file is missing or unreadable",
+    async () => {
+      const { source: former, promoted } = await threeMembers();
+      await promoted.server.promote(9, 1, null, never);
+      await former.query("insert into t values ('undone')");
+      await former.server.stop('fast', never);
+      const history = join(promoted.dataDir, 'pg_wal', '00000002.history');
+      const rewind = () => former.server.rewind(upstreamOf(promoted), promoted.url, never);
+      const refusal = {
+        trouble: 'refused',
+        message: expect.stringMatching(/history of promoted is not readable.*00000002\.history/) as string,
+      };
+      await rename(history, `${history}.away`);
+      await expect(rewind()).rejects.toMatchObject(refusal);
+      await rename(`${history}.away`, history);
+      await chmod(history, 0);
+      await expect(rewind()).rejects.toMatchObject(refusal);
+      await chmod(history, 0o600);
 
-    // A copy needs no such privilege.
-    await promoted.query('revoke execute on function pg_read_binary_file(text) from rewinder');
-    await expect(rewind()).rejects.toMatchObject({
-      trouble: 'other',
-      message: expect.stringContaining('may not execute pg_read_binary_file(text) on promoted') as string,
-    });
-    await promoted.query('grant execute on function pg_read_binary_file(text) to rewinder');
+      // A copy needs no such privilege.
+      await promoted.query('revoke execute on function pg_read_binary_file(text) from rewinder');
+      await expect(rewind()).rejects.toMatchObject({
+        trouble: 'other',
+        message: expect.stringContaining('may not execute pg_read_binary_file(text) on promoted') as string,
+      });
+      await promoted.query('grant execute on function pg_read_binary_file(text) to rewinder');
 
-    await rewind();
-    await promoted.query("insert into t values ('new')");
-    await former.server.start(former.plan(promoted), null, never);
-    await expect.poll(() => values(former), { timeout: 30_000 }).toEqual(['kept', 'last', 'new']);
-  });
+      await rewind();
+      await promoted.query("insert into t values ('new')");
+      await former.server.start(former.plan(promoted), null, never);
+      await expect.poll(() => values(former), { timeout: 30_000 }).toEqual(['kept', 'last', 'new']);
+    },
+  );
 
   test('leaves a crashed standby able to follow its primary if it is refused', async () => {
     const { source: primary, promoted, standby } = await threeMembers();

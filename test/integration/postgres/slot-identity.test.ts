@@ -3,9 +3,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { type PostgresServer, startPrimary } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { oneInCi } from '../../support/extent.ts';
 import { eachPostgres, localServer, logicalSlot, never } from './servers.ts';
 
-describe.each(await eachPostgres())('the identity of a slot, PostgreSQL $version', (postgres) => {
+const tested = oneInCi('last', await eachPostgres());
+
+describe.each(tested)('the identity of a slot, PostgreSQL $version', (postgres) => {
   let sandbox: Sandbox;
   let primary: PostgresServer;
   let server: LocalServer;

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { runSeeds, summary } from '../many-seeds.ts';
 import { seedsOf } from '../seed-range.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { premises } from './properties.ts';
 import { explainAdvice, runAdviceSeed } from './run-advice-seed.ts';
 
@@ -11,11 +12,11 @@ import { explainAdvice, runAdviceSeed } from './run-advice-seed.ts';
 const wantedSeed = process.env['SLOTKEEPER_ADVICE_SEED'];
 const wantedSeeds = process.env['SLOTKEEPER_ADVICE_SEEDS'];
 
-const usualSeeds = 60;
+const usualSeeds = isCiSelection ? 30 : 60;
 /** Each of these has found harmful advice. A change of the simulator gives them other histories. */
 const formerFailures = [790, 990, 1335, 1506, 1670, 1861, 2031];
 /** Each premise must hold in at least one of so many histories. */
-const premiseEvery = 60;
+const premiseEvery = usualSeeds;
 
 if (wantedSeed !== undefined) {
   test(`advice: the operator of seed ${wantedSeed} repairs the cluster`, { timeout: 0 }, async () => {

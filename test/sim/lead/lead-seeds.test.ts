@@ -42,11 +42,14 @@ if (wantedSeed !== undefined) {
     expect(expectedInSweep.filter((what) => (done.counts.get(what) ?? 0) < leastTimes)).toEqual([]);
   });
 
-  test('leadership: the same seed does the same, in this process and in another', { timeout: 0 }, async () => {
-    const [first, second, other] = [await runLeadSeed(2), await runLeadSeed(2), await runLeadSeed(1)];
-    expect(second.digest).toBe(first.digest);
-    expect(other.digest).not.toBe(first.digest);
-    const { digests } = await runSeeds({ from: 1, to: 2 }, entry);
-    expect(digests.get(2)).toBe(first.digest);
-  });
+  // In CI, sim/seeds checks this for the simulator of slots.
+  if (!isCiSelection) {
+    test('leadership: the same seed does the same, in this process and in another', { timeout: 0 }, async () => {
+      const [first, second, other] = [await runLeadSeed(2), await runLeadSeed(2), await runLeadSeed(1)];
+      expect(second.digest).toBe(first.digest);
+      expect(other.digest).not.toBe(first.digest);
+      const { digests } = await runSeeds({ from: 1, to: 2 }, entry);
+      expect(digests.get(2)).toBe(first.digest);
+    });
+  }
 }

@@ -7,6 +7,7 @@ import { run } from '../../sandbox/run.ts';
 import { StageBook } from '../../support/adoption/stage-book.ts';
 import { listedProblems, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { membersExcept, untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
 import { startConsumer, startWriter, untilMoreRows } from '../../support/orders.ts';
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
@@ -20,6 +21,7 @@ import {
   type Kind,
 } from '../../support/patroni/managers.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
+import { testWhere } from '../../support/where.ts';
 
 /** What docs/instead-of-patroni.md tells people to do, with a writer and a consumer all the time. */
 describe('instead of Patroni, and back', () => {
@@ -123,7 +125,7 @@ describe('instead of Patroni, and back', () => {
     }
   });
 
-  test('Patroni hands over, and the consumer goes on', async () => {
+  testWhere(!isCiSelection)('Patroni hands over, and the consumer goes on', async () => {
     const stage = await book.stage('a switchover by Patroni, slotkeeper beside it', async () => {
       await handOver('patroni');
       await untilReady();
@@ -143,7 +145,7 @@ describe('instead of Patroni, and back', () => {
     await untilNoProblem();
   });
 
-  test('slotkeeper hands over, and the consumer goes on', async () => {
+  testWhere(!isCiSelection)('slotkeeper hands over, and the consumer goes on', async () => {
     const stage = await book.stage('a switchover by slotkeeper', async () => {
       await handOver('slotkeeper');
       await untilReady();

@@ -188,7 +188,7 @@ testWhere(!isCiSelection)('the slots survive when the leader is stopped', async 
   await expectNothingLost();
 });
 
-test('the data, the configuration and the slots survive down and up', async () => {
+testWhere(!isCiSelection)('the data, the configuration and the slots survive down and up', async () => {
   // The consumer's output is removed with its container.
   await shell('docker compose stop consumer');
   await readTicks();

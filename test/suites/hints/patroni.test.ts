@@ -8,6 +8,7 @@ import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { slotsOn, timeoutMs, verdictIn } from '../../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { followHint, outputOf, untilFinding } from '../../support/hints/follow.ts';
 import { consume, markRow, orders } from '../../support/hints/rows.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
@@ -16,6 +17,7 @@ import { typeWithPatronictl } from '../../support/patroni/ctl.ts';
 import { fetchPatroni, type Patroni } from '../../support/patroni/fetch.ts';
 import { managerOf, startManager } from '../../support/patroni/managers.ts';
 import { agentKeys } from '../../support/verdict/reports.ts';
+import { testWhere } from '../../support/where.ts';
 
 describe('hints beside Patroni', () => {
   const cluster = useCluster({
@@ -95,7 +97,7 @@ describe('hints beside Patroni', () => {
     await untilCopyIsReady();
   });
 
-  test('the primary is kept while only its agent is stopped', async () => {
+  testWhere(!isCiSelection)('the primary is kept while only its agent is stopped', async () => {
     await agents.get('alpha')!.stop();
     const { advice } = await untilFinding(beta(), 'status');
     expect(advice).toContain('start the agent on alpha');

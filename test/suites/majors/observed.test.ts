@@ -7,8 +7,10 @@ import { findPostgres } from '../../sandbox/locate.ts';
 import { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { slotsOn, timeoutMs, untilLeads, untilProblem, untilReady } from '../../support/cluster-state.ts';
 import { type ClusterUnderTest, memberSlots, oneStandby, slotkeeper, useCluster } from '../../support/cluster.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { targetMajor } from '../../support/major-upgrade.ts';
 import { editFile } from '../../support/member-file.ts';
+import { describeWhere } from '../../support/where.ts';
 
 const waiting = { timeout: timeoutMs, interval: 200 };
 const orders = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
@@ -106,7 +108,7 @@ describe('ha: observe, pg_upgrade from 17, which keeps the slots', { timeout: 5 
   });
 });
 
-describe('ha: observe, pg_upgrade from 15, which drops the slots', { timeout: 5 * timeoutMs }, () => {
+describeWhere(!isCiSelection)('ha: observe, pg_upgrade from 15, which drops the slots', () => {
   const cluster = useCluster({ members: oneStandby, major: 15 });
 
   test('the slot is reported as lost, and is protected again once it is recreated', async () => {

@@ -3,6 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { timeoutMs, untilLeads, untilReady } from '../../support/cluster-state.ts';
 import { memberSlots, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
+import { testWhere } from '../../support/where.ts';
 import { openBrowser, openPage } from './browser.ts';
 import { layoutFlaws } from './layout.ts';
 
@@ -69,7 +71,7 @@ describe('the page during an incident, with ha: observe', { timeout: 3 * timeout
     await slotkeeper(member('alpha'), 'acknowledge-loss', String(id));
   });
 
-  test('the primary is dead', async () => {
+  testWhere(!isCiSelection)('the primary is dead', async () => {
     await Promise.all([member('alpha').agent.kill(), member('alpha').server.kill()]);
     await expectReadable('primary dead', /slotkeeper promote/, 2);
   });

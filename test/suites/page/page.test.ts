@@ -29,7 +29,10 @@ async function look(
   return { ...watched, served };
 }
 
-describe.each(Object.entries(states))('a cluster that is: %s', (name, state) => {
+const statesInCi = ['at risk', 'failing over', 'split'];
+const tested = Object.entries(states).filter(([name]) => !isCiSelection || statesInCi.includes(name));
+
+describe.each(tested)('a cluster that is: %s', (name, state) => {
   // The dark view differs only in its colors, and the phone's is the one that can overflow.
   const shown = isCiSelection && name !== 'at risk' ? (['phone'] as const) : (['wide', 'phone', 'dark'] as const);
   test.each(shown)('is shown without an error, %s', async (view) => {

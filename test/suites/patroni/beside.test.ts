@@ -9,6 +9,7 @@ import { missingToManage } from '../../sandbox/binaries.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { startedAt } from '../../support/cluster-state.ts';
 import { listedProblems, logFileOf, slotkeeper, useCluster } from '../../support/cluster.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { doctorFindings, waiting, whileArchiving } from '../../support/next-primary.ts';
 import { eventually } from '../../support/eventually.ts';
 import { membersExcept, untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
@@ -17,6 +18,7 @@ import { startConsumer, startWriter, untilMoreRows } from '../../support/orders.
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
 import { forBothManagers, killHost, startManagers } from '../../support/patroni/managers.ts';
 import { refereeOf } from '../../support/verdict/referee.ts';
+import { testWhere } from '../../support/where.ts';
 
 /** The first major on which a slot gets onto a running standby of Patroni's. */
 const major = 17;
@@ -97,7 +99,7 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
     expect(await readFile(logFileOf(member, 'beside'), 'utf8')).not.toMatch(/no effect.*pre_promote/);
   });
 
-  test("doctor reports an archiver's slot until Patroni keeps it", async () => {
+  testWhere(!isCiSelection)("doctor reports an archiver's slot until Patroni keeps it", async () => {
     const member = memberOf(await untilWhole(cluster()));
     const about = () => doctorFindings(member.agent.configFile, 'next primary', '--ha', 'beside');
     await whileArchiving(member, async () => {
