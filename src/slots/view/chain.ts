@@ -49,6 +49,9 @@ export function protectionOf(view: View, catalogXmin: Xid): Protection {
 
 const protectionsIn = onceForEach((view: View) => onceForEveryKey((xmin: Xid) => checkLinks(view, xmin)));
 
+/** A cascade with more links than this is taken to be a circle. */
+const mostLinks = 16;
+
 function checkLinks(view: View, catalogXmin: Xid): Protection {
   const keys = view.consul.keys;
   const look = view.local.look;
@@ -62,7 +65,7 @@ function checkLinks(view: View, catalogXmin: Xid): Protection {
   let slot: string | null = look.settings.primarySlotName;
   let upstream = ownUpstream(view);
   let confirmed = !mayPredateCopy(view, upstream === leader);
-  for (let depth = 0; depth < 16; depth += 1) {
+  for (let depth = 0; depth < mostLinks; depth += 1) {
     if (slot === null || slot === '') return unprotected({ code: 'no_physical_slot', member: lower });
     if (upstream === null) return unprotected({ code: 'upstream_unknown', member: lower });
     const link = upstream === leader ? status.extras.physical.get(slot) : upstreamLink(keys, upstream, slot);
@@ -92,10 +95,15 @@ export const ownLink = onceForEachPair(
     const { keys } = view.consul;
     const upstream = ownUpstream(view);
     const status = currentStatus(keys)?.extras;
-    const isLed = keys !== null && leaderName(keys) === view.self.name;
-    if (status?.remote !== undefined && isLed) return status.remote.atWallMs === 0 ? null : status.remote;
-    if (keys === null || upstream === null || status?.remote?.catalogXmin === null) return null;
-    const extras = upstream === leaderName(keys) ? status : keys.members.get(upstream)?.value?.extras;
+    const remote = status?.remote;
+    if (keys === null) return null;
+    const leader = leaderName(keys);
+    if (remote !== undefined && leader === view.self.name) {
+      const hasAnswered = remote.atWallMs !== 0;
+      return hasAnswered ? remote : null;
+    }
+    if (upstream === null || remote?.catalogXmin === null) return null;
+    const extras = upstream === leader ? status : keys.members.get(upstream)?.value?.extras;
     const link = extras?.physical.get(look.settings.primarySlotName) ?? null;
     // Feedback has no effect on an invalidated slot.
     return link?.invalidation === undefined ? link : null;
@@ -118,7 +126,8 @@ function protectionByRemote(
   return unprotected({ code: 'link_protects_less', slot, upstream, from: held });
 }
 
-function upstreamLink(keys: ClusterKeys, upstream: string, slot: string) {
+/** A slot on a standby protects nothing on the primary unless that standby sends feedback too. */
+function upstreamLink(keys: ClusterKeys, upstream: string, slot: string): PhysicalSlotReport | undefined {
   const extras = keys.members.get(upstream)?.value?.extras ?? null;
   return extras?.hotStandbyFeedback === true ? extras.physical.get(slot) : undefined;
 }

@@ -17,7 +17,8 @@ export function undecodableBecause(ledger: Ledger | null, slot: LogicalSlot): Re
   if (slot.mappings?.kind === 'checking') return { code: 'mappings_unchecked' };
   if (slot.mappings?.kind === 'failed') return { code: 'mappings_missing', message: slot.mappings.why };
   // A slot that starts where no transaction ran needs no snapshot; the ledger then says `decodable`.
-  return known?.decodable === true && !hasLostSnapshot(ledger, slot) ? null : missingSnapshot(slot);
+  if (known?.decodable !== true) return missingSnapshot(slot);
+  return hasLostSnapshot(ledger, slot) ? missingSnapshot(slot) : null;
 }
 
 /** Decoding does not fail without the snapshot, so no advance would show its loss. */

@@ -33,6 +33,7 @@
 import { currentStatus } from '../../cluster/members.ts';
 import type { Action } from '../../domain/action.ts';
 import type { Status } from '../../domain/cluster.ts';
+import { isPast } from '../../domain/lsn.ts';
 import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, SlotVerdict, Verdict } from '../../domain/slot.ts';
@@ -76,15 +77,22 @@ export function withEvidence(found: SlotVerdict, view: View, look: ServerLook, c
   const copy = findSlot(look, found.slot);
   if (copy?.type !== 'logical') return found;
   const status = view.memory.lastStatus ?? currentStatus(view.consul.keys);
-  const unless = (last: SlotVerdict, missing: () => Reason | null): SlotVerdict => {
-    const reason = last.verdict.kind === 'ready' ? missing() : null;
-    return reason === null ? last : { ...last, verdict: { kind: 'not_ready', reason } };
-  };
   const unread = consulted.reads && found.verdict.kind === 'ready' ? unreadBecause(view, copy) : null;
-  const read = unless(found, () => deniedFile(look, copy.name) ?? (unread?.code === 'not_read' ? null : unread));
+  const failedRead = unread?.code === 'not_read' ? null : unread;
+  const read = unlessRefuted(found, () => deniedFile(look, copy.name) ?? failedRead);
   const drilled = consulted.drills ? withLastDrill(read, look, status) : read;
   // These come last, because `isSound` takes their reasons to mean that nothing else is wrong.
-  return unless(drilled, () => pastLimitBecause(look, copy, status) ?? blockAfterPromotion(view, look, copy) ?? unread);
+  return unlessRefuted(
+    drilled,
+    () => pastLimitBecause(look, copy, status) ?? blockAfterPromotion(view, look, copy) ?? unread,
+  );
+}
+
+/** Turns `ready` into `not_ready` if there is an objection. Any other verdict stays. */
+function unlessRefuted(found: SlotVerdict, objection: () => Reason | null): SlotVerdict {
+  if (found.verdict.kind !== 'ready') return found;
+  const reason = objection();
+  return reason === null ? found : { ...found, verdict: { kind: 'not_ready', reason } };
 }
 
 const ofSoundCopies: ReadonlySet<string | null> = new Set<ReasonCode>([
@@ -112,7 +120,8 @@ function pastLimitBecause(look: ServerLook, copy: LogicalSlot, status: Status | 
   const end = furthestOf(look);
   if (limit === null || start === null || end === null || end < limit) return null;
   const allowed = look.settings.walKeepBytes ?? look.settings.maxSlotWalKeepBytes ?? 0n;
-  const isAlone = start < (status?.extras?.logical.get(copy.name)?.restartLsn ?? start);
+  const startOnPrimary = status?.extras?.logical.get(copy.name)?.restartLsn;
+  const isAlone = isPast(startOnPrimary, start);
   return { code: isAlone ? 'too_much_wal' : 'past_wal_limit', start, held: end - start, allowed };
 }
 
@@ -132,11 +141,14 @@ export function deniedFileOf({ local: { look } }: View, action: Action): Reason 
 /** A remembered verdict without an obstacle that this look may no longer show. `withEvidence` applies the present ones again. */
 export function withoutPastObstacle(found: SlotVerdict, look: ServerLook): SlotVerdict {
   if (found.verdict.kind !== 'not_ready') return found;
-  const { reason } = found.verdict;
-  // The primary's slots may be unknown now, so the list blocks until the reported names are removed from it.
-  const isOver =
-    reason.code === 'gate_blocks' || reason.code === 'gate_awaits_primary'
-      ? !namesInList(look, reason.setting).some((name) => reason.slots.includes(name))
-      : ['file_unreadable', 'past_wal_limit', 'too_much_wal', 'not_read'].includes(reason.code);
-  return isOver ? { ...found, verdict: { kind: 'ready' } } : found;
+  return mayBeOver(found.verdict.reason, look) ? { ...found, verdict: { kind: 'ready' } } : found;
+}
+
+function mayBeOver(obstacle: Reason, look: ServerLook): boolean {
+  if (obstacle.code === 'gate_blocks' || obstacle.code === 'gate_awaits_primary') {
+    // The primary's slots may be unknown now, so the list blocks until the reported names are removed from it.
+    const isStillListed = namesInList(look, obstacle.setting).some((name) => obstacle.slots.includes(name));
+    return !isStillListed;
+  }
+  return ['file_unreadable', 'past_wal_limit', 'too_much_wal', 'not_read'].includes(obstacle.code);
 }

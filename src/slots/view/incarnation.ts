@@ -20,7 +20,7 @@ export function incarnationStart({ incarnation, restartLsn }: LogicalSlotReport)
 /** Whether the slot was made for this incarnation, or has been advanced into it (S2.5). */
 export function belongsTo(ledger: Ledger | null, { name, report }: FollowedSlot, local: LogicalSlot): boolean {
   if (ledger?.slots.get(name)?.incarnation === report.incarnation) return true;
-  return local.restartLsn !== null && local.restartLsn >= incarnationStart(report);
+  return hasReached(local.restartLsn, incarnationStart(report));
 }
 
 /** Why the slot reaches further back than the primary's ever did; null = it does not. */
@@ -28,7 +28,7 @@ export function predatesBecause(ledger: Ledger | null, followed: FollowedSlot, l
   // The primary's own slot is behind its first position if a crash or a promotion has set it back.
   const first = minLsn(followed.report.incarnation, followed.position);
   const position = local.confirmedFlushLsn;
-  if (position === null || position < first)
+  if (!hasReached(position, first))
     return { code: 'older_than_source', of: 'position', at: position ?? 0n, needs: first };
   if (belongsTo(ledger, followed, local)) return null;
   const needs = incarnationStart(followed.report);
@@ -37,11 +37,12 @@ export function predatesBecause(ledger: Ledger | null, followed: FollowedSlot, l
 
 /** Why the slot decodes differently from the primary's; null = no difference is known. */
 export function otherSlotBecause({ report }: FollowedSlot, local: LogicalSlot): Reason | null {
-  const isSame =
+  const hasSameProperties =
     local.database === report.database && local.plugin === report.plugin && local.twoPhase === report.twoPhase;
   // PostgreSQL's synchronisation has its own reason for this difference, since it would make the same copy again.
   const isComparable = !local.synced && local.twoPhaseAt !== undefined;
-  if (isSame && !(isComparable && twoPhaseBecause(local, report.twoPhaseAt) !== null)) return null;
+  const hasOtherTwoPhaseAt = isComparable && twoPhaseBecause(local, report.twoPhaseAt) !== null;
+  if (hasSameProperties && !hasOtherTwoPhaseAt) return null;
   return { code: 'other_slot', here: described(local), primary: described(report) };
 }
 

@@ -1,5 +1,6 @@
 import type { Status } from '../../domain/cluster.ts';
 import { type DrillRecord, isOfPastState, isSameCopy } from '../../domain/last-drill.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, SlotVerdict } from '../../domain/slot.ts';
@@ -9,15 +10,12 @@ import { findSlot } from '../../turn/select.ts';
 export function withLastDrill(found: SlotVerdict, look: ServerLook, status: Status | null): SlotVerdict {
   const copy = look.drills === undefined ? undefined : findSlot(look, found.slot);
   if (copy?.type !== 'logical') return found;
-  const record = recordOf(copy, look, status);
   const reason = found.verdict.kind === 'ready' ? drillFailureOf(copy, look, status) : null;
-  return {
-    ...found,
-    ...(reason === null ? {} : { verdict: { kind: 'not_ready', reason } }),
-    ...(record === null
-      ? {}
-      : { drill: { outcome: record.outcome, atWallMs: record.atWallMs, transactions: record.transactions } }),
-  };
+  const judged: SlotVerdict = reason === null ? found : { ...found, verdict: { kind: 'not_ready', reason } };
+  const record = recordOf(copy, look, status);
+  if (record === null) return judged;
+  const { outcome, atWallMs, transactions } = record;
+  return { ...judged, drill: { outcome, atWallMs, transactions } };
 }
 
 /** Null = this copy has passed its last drill, or has had none. Records that cannot be read may contain a failure. */
@@ -38,7 +36,7 @@ function recordOf(
 ): DrillRecord | null {
   const record = drills?.kind === 'read' ? drills.slots.get(name) : undefined;
   if (record === undefined || isOfPastState(record)) return null;
-  const isPastDamage = record.damagedBefore !== undefined && restartLsn !== null && restartLsn >= record.damagedBefore;
+  const isPastDamage = record.damagedBefore !== undefined && hasReached(restartLsn, record.damagedBefore);
   if (isPastDamage) return null;
   const incarnation = status?.extras?.logical.get(name)?.incarnation ?? null;
   return isSameCopy(record, { identity, incarnation }) ? record : null;

@@ -15,10 +15,13 @@ export function unprotectedBecause(view: View, look: ServerLook, slot: LogicalSl
   if (slot.catalogXmin === null) return { code: 'no_catalog_xmin' };
   const protection = protectionOf(view, slot.catalogXmin);
   const known = view.memory.slots.get(slot.name);
-  if (protection.kind === 'unprotected' && known?.doubtedAtMs === undefined) return protection.why;
+  // The link may only have followed the copy, which the next poll will show.
+  const awaitsPoll = known?.doubtedAtMs !== undefined;
+  if (protection.kind === 'unprotected' && !awaitsPoll) return protection.why;
   const from = known?.protectedFrom ?? null;
   if (from === null) return { code: 'protection_not_confirmed' };
-  if (!xidPrecedes(slot.catalogXmin, from) || survived(view.memory, look, slot.name)) return null;
+  const needsOlderRows = xidPrecedes(slot.catalogXmin, from);
+  if (!needsOlderRows || hasSurvivedReplay(view.memory, look, slot.name)) return null;
   return { code: 'catalog_rows_older', catalogXmin: slot.catalogXmin, from };
 }
 
@@ -26,7 +29,8 @@ export function unprotectedBecause(view: View, look: ServerLook, slot: LogicalSl
  * From 16 on, PostgreSQL invalidates a slot when it replays the removal of rows that the slot needs (FACTS 2). So a slot that is
  * still valid after the replay has reached the protection's start has lost no row.
  */
-function survived(memory: Memory, look: ServerLook, slot: string): boolean {
+function hasSurvivedReplay(memory: Memory, look: ServerLook, slot: string): boolean {
+  if (majorOf(look.versionNum) < marksConflictsSince) return false;
   const since = memory.slots.get(slot)?.protectedSinceLsn ?? null;
-  return majorOf(look.versionNum) >= marksConflictsSince && since !== null && hasReplayedTo(look, since);
+  return since !== null && hasReplayedTo(look, since);
 }

@@ -24,6 +24,8 @@ const keptSessions = 3;
 /** A read that is due may take this long, on top of a second pause, before the last one no longer counts. */
 const overdueMs = 5 * 60_000;
 
+const insufficientPrivilege = '42501';
+
 /** Why the copy is not known to decode; null = it is. Only `decoding_fails` is evidence against it. */
 export function unreadBecause(view: View, copy: LogicalSlot): Reason | null {
   const kind = copy.synced ? 'probe_slot' : 'advance_logical_slot';
@@ -32,7 +34,9 @@ export function unreadBecause(view: View, copy: LogicalSlot): Reason | null {
   // A synchronized copy follows its slot without the agent, and can be beyond replay for as long as a query holds that back.
   const mayWait = copy.synced && failure?.trouble === 'timeout';
   if (keepsFailing(failure, mayWait ? overdueMs : undefined)) return { code: 'not_read', message: failure.message };
-  return copy.synced || pausesSinceRead(view, copy, overdueMs) < 2 ? null : { code: 'not_read', message: null };
+  if (copy.synced) return null;
+  const hasExpired = pausesSinceRead(view, copy, overdueMs) >= 2;
+  return hasExpired ? { code: 'not_read', message: null } : null;
 }
 
 /**
@@ -45,8 +49,9 @@ export function showsUndecodable(local: View['local'], failure: Failure, { isAtL
   if (isAtLogin === true || !keepsFailing(failure)) return false;
   // The session has ended without an error, so decoding may have crashed it.
   if (sqlstate === null) return trouble === 'other';
+  if (isAboutFiles(sqlstate)) return true;
   // A superuser is denied only files.
-  return isAboutFiles(sqlstate) || (sqlstate === '42501' && local.look?.privileges.superuser === true);
+  return sqlstate === insufficientPrivilege && local.look?.privileges.superuser === true;
 }
 
 /** Whether the copy must be read now, so that its evidence stays recent. */
@@ -56,7 +61,8 @@ export function isReadDue(view: View, copy: LogicalSlot): boolean {
 
 function pausesSinceRead(view: View, { name, synced }: LogicalSlot, graceMs: number): number {
   const last = view.memory.slots.get(name)?.lastAdvance ?? null;
-  const readAtMs = last?.endedAtMs ?? (synced ? view.memory.native.synced.get(name)?.sinceMs : undefined) ?? -Infinity;
+  const synchronizedAtMs = synced ? view.memory.native.synced.get(name)?.sinceMs : undefined;
+  const readAtMs = last?.endedAtMs ?? synchronizedAtMs ?? -Infinity;
   const pauseMs = Math.max(usualPauseMs, pauseFor(followedSlots(view)), pauseAfterRead(view, name));
   return (view.nowMs - readAtMs - graceMs) / pauseMs;
 }
@@ -71,5 +77,7 @@ export function pauseAfterRead(view: View, name: string): number {
 
 const pauseFor = onceForEach((followed: readonly FollowedSlot[] | null): number => {
   const databases = new Set(followed?.map(({ report }) => report.database));
-  return (followed?.length ?? 0) * pausePerSlotMs + Math.max(0, databases.size - keptSessions) * pausePerLoginMs;
+  const slots = followed?.length ?? 0;
+  const logins = Math.max(0, databases.size - keptSessions);
+  return slots * pausePerSlotMs + logins * pausePerLoginMs;
 });

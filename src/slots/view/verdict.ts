@@ -6,7 +6,13 @@ import { leaderName, type LostSlot, type Status } from '../../domain/cluster.ts'
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { hasReplayedTo, type ServerLook } from '../../domain/server.ts';
-import { invalidationOf, type LogicalSlot, type SlotVerdict, type Verdict } from '../../domain/slot.ts';
+import {
+  invalidationOf,
+  type LogicalSlot,
+  type PhysicalSlot,
+  type SlotVerdict,
+  type Verdict,
+} from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
 import {
   configOf,
@@ -129,49 +135,49 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
   const followed = followedSlots(view);
   if (followed === null) return [];
   const excluded = excludedBecause(view);
-  const names = followedByName(view);
-  const verdicts: SlotVerdict[] = [];
-  if (excluded === null) {
-    // Reads and drills from before this server's own term were about a copy, which has been the consumer's slot since.
-    const isCopy = !isStillItsConsumers(view, look);
-    const consulted = { reads: isCopy, drills: isCopy && look.drills !== undefined };
-    for (const slot of followed) {
-      const local = findSlot(look, slot.name);
-      const found: SlotVerdict = {
-        slot: slot.name,
-        type: 'logical',
-        verdict:
-          local?.type === 'physical'
-            ? notReady({
-                code: 'name_taken_by_physical',
-                command: sql`SELECT pg_drop_replication_slot(${slot.name})`.text,
-              })
-            : verdictOnStandby(view, look, slot, local),
-        position: local?.type === 'logical' ? local.confirmedFlushLsn : null,
-        method: methodOf(view, look, slot),
-      };
-      verdicts.push(withEvidence(found, view, look, consulted));
-    }
-  }
-  for (const slot of excluded === null ? slotsBesides(followed, look) : logicalSlots(look)) {
-    if (isTransient(slot) || isTemplateName(slot.name) || isIgnored(configOf(view), slot)) continue;
-    // This server was the primary until now, and the last `status` may be older than the slot.
-    if (isStillItsConsumers(view, look)) continue;
-    const reason = orphanedBecause(view, look, slot, names.has(slot.name) ? excluded : null);
-    verdicts.push({
-      slot: slot.name,
-      type: 'logical',
-      verdict: { kind: 'orphan', reason },
-      position: slot.confirmedFlushLsn,
-    });
-  }
-  return [...verdicts, ...declaredPhysical(view, look)];
+  const copies = excluded === null ? onCopies(view, look, followed) : [];
+  const leftOver = excluded === null ? slotsBesides(followed, look) : logicalSlots(look);
+  return [...copies, ...onOrphans(view, look, leftOver), ...declaredPhysical(view, look)];
 }
 
-/** `excluded`: why this standby keeps no copy of a slot that the primary has; null = the primary has no such slot. */
-function orphanedBecause(view: View, look: ServerLook, slot: LogicalSlot, excluded: Reason | null): Reason {
+function onCopies(view: View, look: ServerLook, followed: readonly FollowedSlot[]): SlotVerdict[] {
+  // Reads and drills from before this server's own term were about a copy, which has been the consumer's slot since.
+  const isCopy = !isStillItsConsumers(view, look);
+  const consulted = { reads: isCopy, drills: isCopy && look.drills !== undefined };
+  return followed.map((slot) => {
+    const local = findSlot(look, slot.name);
+    const found: SlotVerdict = {
+      slot: slot.name,
+      type: 'logical',
+      verdict: local?.type === 'physical' ? nameTakenByPhysical(slot.name) : verdictOnStandby(view, look, slot, local),
+      position: local?.type === 'logical' ? local.confirmedFlushLsn : null,
+      method: methodOf(view, look, slot),
+    };
+    return withEvidence(found, view, look, consulted);
+  });
+}
+
+function nameTakenByPhysical(name: string): Verdict {
+  return notReady({ code: 'name_taken_by_physical', command: sql`SELECT pg_drop_replication_slot(${name})`.text });
+}
+
+function onOrphans(view: View, look: ServerLook, leftOver: readonly LogicalSlot[]): SlotVerdict[] {
+  // This server was the primary until now, and the last `status` may be older than the slots.
+  if (isStillItsConsumers(view, look)) return [];
+  const verdicts: SlotVerdict[] = [];
+  for (const slot of leftOver) {
+    if (isTransient(slot) || isTemplateName(slot.name) || isIgnored(configOf(view), slot)) continue;
+    const verdict: Verdict = { kind: 'orphan', reason: orphanedBecause(view, look, slot) };
+    verdicts.push({ slot: slot.name, type: 'logical', verdict, position: slot.confirmedFlushLsn });
+  }
+  return verdicts;
+}
+
+function orphanedBecause(view: View, look: ServerLook, slot: LogicalSlot): Reason {
   if (isConsumersOwn(view.ledger, look, slot)) return { code: 'consumers_own' };
-  if (excluded !== null) return excluded;
+  const excluded = excludedBecause(view);
+  const isOnPrimary = followedByName(view).has(slot.name);
+  if (excluded !== null && isOnPrimary) return excluded;
   return isUsableLastCopy(view, slot) ? { code: 'last_copy' } : { code: 'not_on_primary' };
 }
 
@@ -180,17 +186,16 @@ function declaredPhysical(view: View, look: ServerLook): SlotVerdict[] {
   const present = new Map(physicalSlots(look).map((slot) => [slot.name, slot]));
   for (const name of wantedPhysicalSlots(view).keys()) {
     const slot = present.get(name);
-    const verdict: Verdict =
-      slot === undefined
-        ? notReady({ code: 'not_created' })
-        : slot.walStatus === 'lost'
-          ? { kind: 'lost', reason: physicalLoss(slot.invalidation) }
-          : slot.restartLsn === null
-            ? notReady({ code: 'no_wal_reserved' })
-            : ready;
+    const verdict = verdictOnPhysical(slot);
     verdicts.push({ slot: name, type: 'physical', verdict, position: slot?.restartLsn ?? null });
   }
   return verdicts;
+}
+
+function verdictOnPhysical(slot: PhysicalSlot | undefined): Verdict {
+  if (slot === undefined) return notReady({ code: 'not_created' });
+  if (slot.walStatus === 'lost') return { kind: 'lost', reason: physicalLoss(slot.invalidation) };
+  return slot.restartLsn === null ? notReady({ code: 'no_wal_reserved' }) : ready;
 }
 
 function physicalLoss(by = 'wal_removed'): Reason {
@@ -218,12 +223,11 @@ function verdictOnStandby(
     return notReady({ code: 'not_here', cause: missingBecause(view, look, followed) });
   }
   const damage = damageOf(followed, local);
-  if (damage !== null) {
-    const waits = damage.kind === 'not_ready' ? missingBecause(view, look, followed) : null;
-    return waits === null || damage.kind === 'ready'
-      ? damage
-      : notReady({ code: 'replacement_waits', damage: damage.reason, cause: waits });
+  if (damage?.kind === 'not_ready') {
+    const cause = missingBecause(view, look, followed);
+    return cause === null ? damage : notReady({ code: 'replacement_waits', damage: damage.reason, cause });
   }
+  if (damage !== null) return damage;
   if (local.temporary) return notReady({ code: 'temporary' });
   if (isStillItsConsumers(view, look)) return ready;
   const position = local.confirmedFlushLsn;
@@ -245,11 +249,12 @@ function verdictOnStandby(
  */
 export function isStillItsConsumers(view: View, look: ServerLook): boolean {
   const { keys } = view.consul;
+  if (keys === null || leaderName(keys) !== view.self.name) return false;
   const isFollowing = look.receiver !== null || standbyClusterOf(view) !== null;
-  if (keys === null || leaderName(keys) !== view.self.name || isFollowing) return false;
-  const told = currentStatus(keys)?.extras ?? null;
+  if (isFollowing) return false;
+  const published = currentStatus(keys)?.extras ?? null;
   // In a standby cluster that is being promoted, `status` describes the remote primary's slots.
-  return told?.timeline === look.timeline && told.remote === undefined;
+  return published?.timeline === look.timeline && published.remote === undefined;
 }
 
 /** What a missing followed slot waits for; null = nothing that is known. */
@@ -260,9 +265,11 @@ function missingBecause(view: View, look: ServerLook, followed: FollowedSlot): R
     const answer = templateFor(look, followed);
     if (answer.kind === 'making') return answer.why;
     if (answer.kind === 'newer') {
-      const may = mayRestartFor(view, look) ? 'allowed' : 'not_allowed';
-      const error = skipped ?? (may === 'allowed' ? copyError : null);
-      return { ...answer.why, code: 'older_than_template_waits', fileCopy: error === null ? may : { failed: error } };
+      const mayRestart = mayRestartFor(view, look);
+      const permission = mayRestart ? 'allowed' : 'not_allowed';
+      const error = skipped ?? (mayRestart ? copyError : null);
+      const fileCopy = error === null ? permission : { failed: error };
+      return { ...answer.why, code: 'older_than_template_waits', fileCopy };
     }
     return failed(slotFailure(view, 'copy_from_template', followed.name)?.message ?? null);
   }
