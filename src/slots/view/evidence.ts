@@ -77,7 +77,7 @@ export function withEvidence(found: SlotVerdict, view: View, look: ServerLook, c
   const copy = findSlot(look, found.slot);
   if (copy?.type !== 'logical') return found;
   const status = view.memory.lastStatus ?? currentStatus(view.consul.keys);
-  const unread = consulted.reads && found.verdict.kind === 'ready' ? unreadBecause(view, copy) : null;
+  const unread = consulted.reads ? unreadBecause(view, copy) : null;
   const failedRead = unread?.code === 'not_read' ? null : unread;
   const read = unlessRefuted(found, () => deniedFile(look, copy.name) ?? failedRead);
   const drilled = consulted.drills ? withLastDrill(read, look, status) : read;

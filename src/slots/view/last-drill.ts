@@ -8,7 +8,7 @@ import { findSlot } from '../../turn/select.ts';
 
 /** The verdict with the last drill of the copy that it is about. A failed drill overrides `ready`, and no other verdict (S2). */
 export function withLastDrill(found: SlotVerdict, look: ServerLook, status: Status | null): SlotVerdict {
-  const copy = look.drills === undefined ? undefined : findSlot(look, found.slot);
+  const copy = findSlot(look, found.slot);
   if (copy?.type !== 'logical') return found;
   const reason = found.verdict.kind === 'ready' ? drillFailureOf(copy, look, status) : null;
   const judged: SlotVerdict = reason === null ? found : { ...found, verdict: { kind: 'not_ready', reason } };

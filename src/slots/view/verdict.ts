@@ -143,7 +143,7 @@ function onStandby(view: View, look: ServerLook): SlotVerdict[] {
 function onCopies(view: View, look: ServerLook, followed: readonly FollowedSlot[]): SlotVerdict[] {
   // Reads and drills from before this server's own term were about a copy, which has been the consumer's slot since.
   const isCopy = !isStillItsConsumers(view, look);
-  const consulted = { reads: isCopy, drills: isCopy && look.drills !== undefined };
+  const consulted = { reads: isCopy, drills: isCopy };
   return followed.map((slot) => {
     const local = findSlot(look, slot.name);
     const found: SlotVerdict = {
