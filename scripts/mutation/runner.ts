@@ -5,7 +5,7 @@
 // because many build their Views while they load. For the same reason, a whole file counts as one test.
 //
 // The source remembers results (`base/once.ts`), so what one mutant has computed can fail a test of the next. A file that has
-// killed a mutant therefore runs again without it. If it fails then too, Stryker repeats that mutant in a new process.
+// killed a mutant therefore runs again without it. If it fails then too, Stryker repeats that mutant as the first of a new process.
 
 import { resolve } from 'node:path';
 import process from 'node:process';
@@ -46,6 +46,7 @@ class ResidentRunner implements TestRunner {
   readonly #durationsMs = new Map<string, number>();
   readonly #kills = new Map<string, Map<string, number>>();
   #loads = 0;
+  #hasRunMutant = false;
 
   capabilities(): TestRunnerCapabilities {
     return { reloadEnvironment: false };
@@ -61,13 +62,15 @@ class ResidentRunner implements TestRunner {
   async mutantRun({ activeMutant, testFilter, hitLimit }: MutantRunOptions): Promise<MutantRunResult> {
     const kills = this.#kills.get(activeMutant.fileName) ?? new Map<string, number>();
     this.#kills.set(activeMutant.fileName, kills);
+    const isFirst = !this.#hasRunMutant;
+    this.#hasRunMutant = true;
     const files = this.#bestFirst(testFilter ?? pureTestFiles(), kills);
     for (const [index, file] of files.entries()) {
       Object.assign(instruments, { activeMutant: activeMutant.id, hitCount: 0, hitLimit });
       const failureMessage = await this.#failureIn(file);
       Object.assign(instruments, { activeMutant: undefined, hitCount: undefined, hitLimit: undefined });
       if (failureMessage === null) continue;
-      if ((await this.#failureIn(file)) !== null) throw new Error(`${file} fails without the mutant too`);
+      if (!isFirst && (await this.#failureIn(file)) !== null) throw new Error(`${file} fails without the mutant too`);
       kills.set(file, (kills.get(file) ?? 0) + 1);
       return { status: MutantRunStatus.Killed, killedBy: [file], failureMessage, nrOfTests: index + 1 };
     }
