@@ -61,7 +61,8 @@ function unreadableKeys(keys: ClusterKeys): readonly Concern[] {
 
 function absentSlots(keys: ClusterKeys): readonly Concern[] {
   const extras = currentStatus(keys)?.extras ?? null;
-  if (extras === null || keys.members.get(leaderName(keys) ?? '')?.value?.role === 'standby_leader') return [];
+  const isStandbyCluster = keys.members.get(leaderName(keys) ?? '')?.value?.role === 'standby_leader';
+  if (extras === null || isStandbyCluster) return [];
   const names = [...(configIn(keys)?.slots ?? [])]
     .filter(([name, { type }]) => type === 'logical' && !extras.logical.has(name) && !extras.lost.has(name))
     .map(([name]) => name);
@@ -106,14 +107,19 @@ function gateConcerns(keys: ClusterKeys, gate: GateReport | null): readonly Conc
     const fix = 'upgrade to PostgreSQL 17, or load pg_failover_slots on every member';
     return [ofCluster('gate', 'warning', 'the primary cannot make consumers wait for standbys', fix)];
   }
-  const cascades = new Set(
-    [...keys.members]
-      .filter(([, { value }]) => ![null, leaderName(keys)].includes(value?.extras?.upstream ?? null))
-      .map(([name]) => memberSlotIn(keys, name)),
-  );
-  const leftOut = [...gate.leftOut].filter(([slot]) => !cascades.has(slot));
+  const cascadedSlots = new Set(cascadedStandbys(keys).map((name) => memberSlotIn(keys, name)));
+  const leftOut = [...gate.leftOut].filter(([slot]) => !cascadedSlots.has(slot));
   if (leftOut.length === 0) return [];
   const found = `consumers do not wait for ${listed(leftOut.map(([slot, why]) => `${slot} (${why})`))}`;
   const fix = 'start these standbys, or check why they are behind';
   return [{ ...ofCluster('gate', 'warning', found, fix), names: leftOut.map(([slot]) => slot) }];
+}
+
+/** The members that are known to stream from another member than the leader. */
+function cascadedStandbys(keys: ClusterKeys): readonly string[] {
+  const cascaded = [...keys.members].filter(([, { value }]) => {
+    const upstream = value?.extras?.upstream ?? null;
+    return upstream !== null && upstream !== leaderName(keys);
+  });
+  return cascaded.map(([name]) => name);
 }

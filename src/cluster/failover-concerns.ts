@@ -111,11 +111,11 @@ function mayStream(standby: Member): boolean {
 /** Whether the leader was alive after this standby's stream had ended: it has published since, or one of the two has seen that. */
 function hasOutlivedStream(keys: ClusterKeys, leader: string, { modifyIndex, value }: Key<Member>): boolean {
   const own = keys.members.get(leader);
-  return (
-    Math.max(own?.modifyIndex ?? 0, keys.status?.modifyIndex ?? 0) > modifyIndex ||
-    own?.value?.extras?.physical.get(value?.extras?.primarySlotName ?? '')?.active === false ||
-    value?.extras?.problems.includes('no_stream') === true
-  );
+  const hasPublishedSince = Math.max(own?.modifyIndex ?? 0, keys.status?.modifyIndex ?? 0) > modifyIndex;
+  const slotOnLeader = own?.value?.extras?.physical.get(value?.extras?.primarySlotName ?? '');
+  const hasSeenStreamEnd = slotOnLeader?.active === false;
+  const wasSeenAlive = value?.extras?.problems.includes('no_stream') === true;
+  return hasPublishedSince || hasSeenStreamEnd || wasSeenAlive;
 }
 
 function successorConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concern[] {
@@ -130,12 +130,15 @@ function successorConcerns(keys: ClusterKeys, outlook: Outlook): readonly Concer
     const fix = `check the PostgreSQL log on ${inProse(successor)} for the cause of the lag`;
     return [{ member: successor, subject: 'lag', state: 'warning', found, fix }];
   }
-  if (reason === null || reason.code === 'already_promoted' || failsafeLeader !== undefined) return [];
+  const isLeaderConcern = reason?.code === 'already_promoted' || failsafeLeader !== undefined;
+  if (reason === null || isLeaderConcern) return [];
   // Every installation begins with one member. `doctor` must not fail there.
-  const isFirst = reason.code === 'no_other_member' && missingMembersIn(keys).length === 0;
+  const isOnlyMember = reason.code === 'no_other_member' && missingMembersIn(keys).length === 0;
   const found = `no standby can take over${leader === null ? '' : ` from ${leader}`}: ${sentenceOf(reason)}`;
-  const fix = isFirst ? 'add a standby, and start an agent there' : null;
-  return [{ ...ofCluster('failover', isFirst ? 'warning' : 'error', found, fix), ...coded(reason), isCritical: true }];
+  const concern = isOnlyMember
+    ? ofCluster('failover', 'warning', found, 'add a standby, and start an agent there')
+    : ofCluster('failover', 'error', found);
+  return [{ ...concern, ...coded(reason), isCritical: true }];
 }
 
 /** Slots with the same outcome for the same reason are one concern. */

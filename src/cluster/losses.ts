@@ -74,9 +74,12 @@ export function lossConcerns(keys: ClusterKeys): readonly Concern[] {
   const unproved = losses.filter((loss) => !isProved(loss));
   const statements = [...statementOn(proved, 'lost'), ...statementOn(unproved, 'may have missed')];
   const found = `${statements.join('; ')}; loss ${newest.id} is not acknowledged`;
-  const concern = ofCluster('loss', proved.length > 0 ? 'error' : 'warning', found, afterGap(newest.id));
-  const severity = proved.length > 0 ? ({ isCritical: true } as const) : {};
-  return [{ ...concern, code: 'loss_unacknowledged', names: slotsOf(losses), ...severity }];
+  const warning: Concern = {
+    ...ofCluster('loss', 'warning', found, afterGap(newest.id)),
+    code: 'loss_unacknowledged',
+    names: slotsOf(losses),
+  };
+  return proved.length === 0 ? [warning] : [{ ...warning, state: 'error', isCritical: true }];
 }
 
 function isStillLost({ status }: ClusterKeys, slot: string): boolean {

@@ -32,7 +32,8 @@ export function lostSlots(keys: ClusterKeys): readonly Concern[] {
 function bestHolderOf(keys: ClusterKeys, slot: string): string | null {
   const holders = lastCopiesOf(keys, slot);
   if (holders.length === 0) return null;
-  return rankingIn(keys).order.find(({ name, isSuperseded }) => holders.includes(name) && !isSuperseded)?.name ?? null;
+  const best = rankingIn(keys).order.find(({ name, isSuperseded }) => holders.includes(name) && !isSuperseded);
+  return best?.name ?? null;
 }
 
 /** Recreating the slot replaces every copy. Without a leader the standbys may not report theirs, and nothing can be recreated. */
@@ -60,7 +61,8 @@ function nextStepTo(keys: ClusterKeys, holder: string): Advice {
   const member = keys.members.get(holder)?.value;
   if (leader === null || member == null) return 'first restore the primary';
   const hasFollowed = member.timeline === keys.members.get(leader)?.value?.timeline;
-  if (hasFollowed && positionInFailover(keys, holder, member) === everything) return handoverTo(keys, leader, holder);
+  const hasCaughtUp = positionInFailover(keys, holder, member) === everything;
+  if (hasFollowed && hasCaughtUp) return handoverTo(keys, leader, holder);
   const repoint = repointHint(keys, holder, member.extras?.upstream ?? null);
   return repoint === null ? `wait until ${inProse(holder)} streams and has caught up` : hint`first ${repoint}`;
 }

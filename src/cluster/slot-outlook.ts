@@ -81,8 +81,8 @@ function tableSyncOutlook(slot: string, on: string, { stage }: TableSync, member
   const known = { slot, on, fix: null };
   if (stage === 'copying') return { ...known, outcome: 'repeats', reason: { code: 'table_sync', isCopying: true } };
   if (hasTableSync(member, slot)) return { ...known, outcome: 'goes_on', reason: null };
-  const reason: Reason = { code: 'table_sync', isCopying: false };
-  return { ...known, outcome: 'lost', reason, ...(stage === 'overdue' ? {} : { isBrief: true }) };
+  const lost: SlotOutlook = { ...known, outcome: 'lost', reason: { code: 'table_sync', isCopying: false } };
+  return stage === 'overdue' ? lost : { ...lost, isBrief: true };
 }
 
 /** For each slot whose consumer would get many changes again after the catch-up: how much WAL those span. */
@@ -100,7 +100,8 @@ function repeatsOn(
     // The member's key is older than `status`, so the copy is compared only with WAL that the standby had at that time.
     const behind = minLsn(confirmed, furthestInKey(member)) - found.position;
     if (behind > muchBytes) repeats.set(slot, behind);
-    if (found.method === 'native' || confirmed <= found.position) continue;
+    const isAdvancedAtPromotion = found.method !== 'native' && found.position < confirmed;
+    if (!isAdvancedAtPromotion) continue;
     const restartLsn = minLsn(found.position, report.restartLsn ?? found.position);
     advances.push({ slot, bytes: advanceBytes(restartLsn, confirmed) });
   }
@@ -118,8 +119,10 @@ function outlookFor(slot: string, on: string, found: SlotVerdict | null, repeate
       return repeated === null ? as('goes_on', null) : as('repeats', { code: 'far_behind', bytes: repeated });
     case 'ahead':
       return as('gap', verdict.reason);
-    case 'not_ready':
-      return as(position === null || codeOf(verdict.reason) === 'past_wal_limit' ? 'lost' : 'gap', verdict.reason);
+    case 'not_ready': {
+      const hasNoUsableCopy = position === null || codeOf(verdict.reason) === 'past_wal_limit';
+      return as(hasNoUsableCopy ? 'lost' : 'gap', verdict.reason);
+    }
     case 'lost':
     case 'orphan':
     case 'unprotected':

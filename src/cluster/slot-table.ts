@@ -48,29 +48,36 @@ export function slotTableOf(keys: ClusterKeys, own: OwnVerdicts | null = null): 
   }));
   const names = new Set([...expected.keys(), ...columns.flatMap(({ reported }) => [...reported.keys()])]);
   return [...names].sort().map((slot) => {
-    const type = expected.get(slot) ?? columns.flatMap(({ reported }) => reported.get(slot)?.type ?? [])[0] ?? null;
+    const [reportedType] = columns.flatMap(({ reported }) => reported.get(slot)?.type ?? []);
+    const type = expected.get(slot) ?? reportedType ?? null;
     const position = status?.slots.get(slot) ?? null;
     // The leader gives no verdict on the slots of its standbys, and a Patroni on none. It only publishes their positions.
     const published: SlotVerdict | null =
       position === null ? null : { slot, type: type ?? 'physical', verdict: { kind: 'ready' }, position };
     const cells = columns.flatMap(({ member, away, reported, verdictOn }): readonly SlotCell[] => {
-      const isDue = expected.has(slot) && (type === 'logical' || !streamsThrough(keys, member, slot));
-      if (!isDue && !reported.has(slot)) return [];
-      const found = verdictOn(slot, type) ?? (member === leader && away === null ? published : null);
-      const lagBytes =
-        position === null || found?.position == null ? null : Math.max(0, Number(position - found.position));
+      const isOwnPhysicalSlot = type !== 'logical' && streamsThrough(keys, member, slot);
+      const shouldHaveSlot = expected.has(slot) && !isOwnPhysicalSlot;
+      if (!shouldHaveSlot && !reported.has(slot)) return [];
+      const isRunningLeader = member === leader && away === null;
+      const found = verdictOn(slot, type) ?? (isRunningLeader ? published : null);
+      const lagBytes = bytesBehind(position, found?.position ?? null);
       return [{ member, found, away: found === null ? away : null, lagBytes }];
     });
     return { slot, type, position, cells };
   });
 }
 
+function bytesBehind(onPrimary: Lsn | null, here: Lsn | null): number | null {
+  return onPrimary === null || here === null ? null : Math.max(0, Number(onPrimary - here));
+}
+
 /** The leader first, then by name. */
 export function membersInTable(keys: ClusterKeys, own: OwnVerdicts | null = null): readonly string[] {
   const leader = leaderName(keys);
-  return [...new Set([...keys.members.keys(), ...(own === null ? [] : [own.member])])].sort(
-    (a, b) => trueFirst(a === leader, b === leader) || (a < b ? -1 : 1),
-  );
+  const names = new Set(keys.members.keys());
+  if (own !== null) names.add(own.member);
+  const byName = [...names].sort();
+  return byName.toSorted((a, b) => trueFirst(a === leader, b === leader));
 }
 
 interface Column {
@@ -136,8 +143,10 @@ export function awayBecause(key: Pick<Key<Member>, 'session' | 'value'> | undefi
 
 /** On a second primary, a slot that is ready is not the consumer's slot. */
 function strayBecause(keys: ClusterKeys, name: string): string | null {
-  const isStray = keys.members.get(name)?.value?.role === 'primary' && (leaderName(keys) ?? name) !== name;
-  return isStray ? `${name} is also a primary and does not receive the leader's changes` : null;
+  const leader = leaderName(keys);
+  const isPrimary = keys.members.get(name)?.value?.role === 'primary';
+  const isAnotherLeader = leader !== null && leader !== name;
+  return isPrimary && isAnotherLeader ? `${name} is also a primary and does not receive the leader's changes` : null;
 }
 
 /** A standby's own physical slot is on the servers that it may stream from, never on itself. */
@@ -149,7 +158,9 @@ function streamsThrough(keys: ClusterKeys, name: string, slot: string): boolean 
 /** The status that describes the primary's slots. A former leader's does so only until there is a new leader. */
 function statusFor(keys: ClusterKeys): Status | null {
   const last = keys.status?.value ?? null;
-  return leaderName(keys) === null || last?.extras === null ? last : currentStatus(keys);
+  // Patroni's status does not say which leader wrote it.
+  const isFromPatroni = last?.extras === null;
+  return leaderName(keys) === null || isFromPatroni ? last : currentStatus(keys);
 }
 
 /** The slots that every member should have, with their types. */

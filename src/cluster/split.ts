@@ -25,8 +25,9 @@ export function promotedIn(keys: ClusterKeys): string | null {
   const primaries = primariesIn(keys);
   if (leader === null || primaries.length < 2 || !primaries.includes(leader)) return null;
   const [only = leader, ...others] = provenPrimaries(keys, primaries, null);
-  const isForeign = keys.members.get(only)?.value?.extras?.problems.includes('system_identifier') === true;
-  return only === leader || others.length > 0 || isForeign ? null : only;
+  if (only === leader || others.length > 0) return null;
+  const isOfOtherCluster = keys.members.get(only)?.value?.extras?.problems.includes('system_identifier') === true;
+  return isOfOtherCluster ? null : only;
 }
 
 /**
@@ -42,10 +43,14 @@ export function provenPrimaries(
   const timelineOf = (name: string): number | null =>
     name === here?.name ? here.timeline : (members.get(name)?.value?.timeline ?? null);
   const newest = Math.max(...primaries.flatMap((name) => timelineOf(name) ?? []));
+  const hasLease = terms !== null;
   return primaries.filter((name) => {
+    if (hasLease || name === here?.name) return true;
+    const isOnOlderTimeline = (timelineOf(name) ?? newest) < newest;
+    if (!isOnOlderTimeline) return true;
     const extras = members.get(name)?.value?.extras ?? null;
-    const isOutrun = terms === null && name !== here?.name && (timelineOf(name) ?? newest) < newest;
-    return !isOutrun || extras === null || extras.problems.includes('two_primaries');
+    // A Patroni never reports the conflict.
+    return extras === null || extras.problems.includes('two_primaries');
   });
 }
 
@@ -57,11 +62,11 @@ export function whichToStop(
 ): Hint {
   const urlOf = (name: string): string | null =>
     name === here?.name ? here.connUrl : (keys.members.get(name)?.value?.connUrl ?? null);
-  const namesakes = primaries.filter((one) =>
-    primaries.some((other) => other !== one && urlOf(one) !== null && urlOf(other) === urlOf(one)),
-  );
-  if (namesakes.length > 0)
-    return hint`${inProse(listed(namesakes))} have the same address, so they may be one server with two names: then stop nothing, and correct \`name\` in the agent's file; if they are different servers, keep only the one that clients write to`;
+  const sharesAddress = (one: string): boolean =>
+    urlOf(one) !== null && primaries.some((other) => other !== one && urlOf(other) === urlOf(one));
+  const atOneAddress = primaries.filter(sharesAddress);
+  if (atOneAddress.length > 0)
+    return hint`${inProse(listed(atOneAddress))} have the same address, so they may be one server with two names: then stop nothing, and correct \`name\` in the agent's file; if they are different servers, keep only the one that clients write to`;
   const stop = (name: string): Hint => {
     const key = keys.members.get(name);
     return step.stopPrimary(name, key === undefined ? null : (addressOf(key)?.host ?? null));

@@ -39,7 +39,8 @@ export function nextAlarm(view: View, problems: readonly Problem[]): Alarm | und
 }
 
 export function alarmAfter(before: Alarm, findings: readonly Finding[], nowMs: number): Alarm {
-  if (findings.length === 0 && before.state === 'passing' && before.occurrences.size === 0) return before;
+  const wasAtRest = before.state === 'passing' && before.occurrences.size === 0;
+  if (wasAtRest && findings.length === 0) return before;
   const occurrences = occurrencesAfter(before.occurrences, findings, nowMs);
   if (findings.length === 0) return { state: 'passing', occurrences, wrongSinceMs: null };
   const wrongSinceMs = before.wrongSinceMs ?? nowMs;
@@ -53,9 +54,10 @@ function stateOf(
   due: readonly Finding[],
   wrongForMs: number,
 ): Alarm['state'] {
-  const counted = before === 'critical' ? findings : due;
-  if (counted.some(({ status }) => status === 'critical')) return 'critical';
-  if (counted.length > 0 || before === 'warning' || wrongForMs >= longestSeriesMs) return 'warning';
+  // A critical alert continues with any finding, also one that has not lasted.
+  const alerting = before === 'critical' ? findings : due;
+  if (alerting.some(({ status }) => status === 'critical')) return 'critical';
+  if (alerting.length > 0 || before === 'warning' || wrongForMs >= longestSeriesMs) return 'warning';
   // The check's TTL is running, so a restarted agent cannot wait for the end of a series.
   if (before === 'restarted') return wrongForMs < lastingMs ? 'restarted' : 'warning';
   return wrongForMs < briefMs ? 'brief' : 'pending';
@@ -78,17 +80,18 @@ function occurrencesAfter(
 function whilePresent(known: Occurrence | undefined, nowMs: number): Occurrence {
   const present = resumed(known, nowMs);
   const lastedMs = nowMs - present.sinceMs;
-  if (present.isCounted || lastedMs < countsAfterMs)
-    return { ...present, isDue: present.isDue || lastedMs >= lastingMs };
+  const isDue = present.isDue || lastedMs >= lastingMs;
+  if (present.isCounted || lastedMs < countsAfterMs) return { ...present, isDue };
   const countedAtMs = [...present.countedAtMs.filter((atMs) => nowMs - atMs < returnsWithinMs), nowMs];
-  const isDue = present.isDue || lastedMs >= lastingMs || countedAtMs.length >= returns;
-  return { ...present, countedAtMs, isCounted: true, isDue };
+  const keepsReturning = countedAtMs.length >= returns;
+  return { ...present, countedAtMs, isCounted: true, isDue: isDue || keepsReturning };
 }
 
 /** Continues the occurrence after a short break, or begins a new one. */
 function resumed(known: Occurrence | undefined, nowMs: number): Occurrence {
   const absentMs = nowMs - (known?.endedAtMs ?? nowMs);
-  if (known === undefined || absentMs >= (known.isDue ? curedAfterMs : briefMs))
+  const endsAfterMs = known?.isDue === true ? curedAfterMs : briefMs;
+  if (known === undefined || absentMs >= endsAfterMs)
     return { sinceMs: nowMs, countedAtMs: known?.countedAtMs ?? [], isCounted: false, endedAtMs: null, isDue: false };
   // The break does not count, and it cancels as much of the time before it.
   return { ...known, sinceMs: Math.min(nowMs, known.sinceMs + 2 * absentMs), endedAtMs: null };
