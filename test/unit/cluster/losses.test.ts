@@ -8,6 +8,7 @@ import { mostValueBytes } from '../../../src/consul/codec/packed.ts';
 import type { ClusterKeys, SlotHistoryEntry } from '../../../src/domain/cluster.ts';
 import { textOf } from '../../../src/domain/hints/hint.ts';
 import type { Gap } from '../../../src/domain/slot.ts';
+import type { TableSyncStage } from '../../../src/domain/table-sync.ts';
 import { wantedSlotHistory } from '../../../src/slots/plan/slot-history.ts';
 import type { View } from '../../../src/turn/view.ts';
 import { after, aStatusWith, withKeys } from '../../support/situations.ts';
@@ -120,5 +121,45 @@ describe('a full history', () => {
       { slot: 'bills' },
       { slot: 'flapping', from: 0n, to: 5_000n, id: 6_999 },
     ]);
+  });
+});
+
+describe('the concern about losses', () => {
+  const unproved = { isUnproved: true } as const;
+
+  test.for<[readonly Gap[], string]>([
+    [[aGap({ to: null })], 'the consumer of orders lost changes from 0/10 on (skipped); loss 1000'],
+    [[aGap(), aGap({ from: 0x30n, to: 0x40n })], 'the consumer of orders lost changes in 2 ranges of WAL; loss 1001'],
+    [[aGap(unproved)], 'the consumer of orders may have missed changes from 0/10 to 0/20 (skipped); loss 1000'],
+    [
+      [aGap(unproved), aGap({ slot: 'audit', ...unproved }), aGap({ slot: 'bills' })],
+      'the consumer of bills lost changes from 0/10 to 0/20 (skipped); the consumers of audit and orders may have missed changes; loss 1002',
+    ],
+  ])('says what is known of each consumer (%#)', ([gaps, found]) => {
+    expect(lossConcerns(keysWith(recorded(...gaps)))).toMatchObject([{ found: `${found} is not acknowledged` }]);
+  });
+
+  test.for<[TableSyncStage, number]>([
+    ['lost', 0],
+    ['invalidated', 0],
+    ['copying', 1],
+  ])('leaves a table synchronization slot to its own report only while it is unusable: %s', ([stage, count]) => {
+    const slot = 'pg_1_sync_2_3';
+    const sync = { stage, sinceWallMs: 0, database: 'shop', plugin: 'pgoutput', failover: false };
+    const tableSyncs = new Map([[slot, { ...sync, position: 0x10n, catalogXmin: null }]]);
+    const keys = { ...keysWith(recorded(aGap({ slot }))), status: aKey(aStatusWith({ tableSyncs })) };
+    expect(lossConcerns(keys)).toHaveLength(count);
+  });
+});
+
+describe('the ID of a loss', () => {
+  test('is later than every recorded one, even if the clock has gone back', () => {
+    expect(withLossId(two, anEntry(aGap({ slot: 'audit' })), 5).lossId).toBe(1_002);
+  });
+
+  test('is not given to an entry that records no new loss', () => {
+    const open = recorded(aGap({ to: null }));
+    for (const entry of [anEntry(), anEntry(aGap()), anEntry(aGap({ slot: 'pg_1_sync_2_3', isUnproved: true }))])
+      expect(withLossId(open, entry, 2_000)).toBe(entry);
   });
 });

@@ -8,9 +8,10 @@ import type { Tenure } from '../../../../src/domain/records.ts';
 import type { CheckState } from '../../../../src/domain/service.ts';
 import { alertRules } from '../../../../src/report/monitoring/alerts.ts';
 import { type Alarm, noAlarm } from '../../../../src/turn/alarm.ts';
+import type { View } from '../../../../src/turn/view.ts';
 import { aBid, aRequest } from '../../../support/lead.ts';
 import { withKeys } from '../../../support/situations.ts';
-import { aKey, aMember, sessionOf } from '../../../support/turns.ts';
+import { aKey, aMember, sessionOf, someKeys } from '../../../support/turns.ts';
 
 const passing = (id: string): Finding => ({ id, kind: 'transient', status: 'warning' });
 const slot = passing('slot');
@@ -78,6 +79,35 @@ describe('the alarm', () => {
     expect(changesIn(repeated(100, [1, slot], [seconds]))).not.toContain('warning');
   });
 
+  test.for<[number, boolean]>([
+    [199, true],
+    [200, false],
+  ])('is raised by four returns that are %i s apart: %s', ([seconds, isRaised]) => {
+    expect(changesIn(repeated(4, [3, slot], [seconds - 3])).includes('warning')).toBe(isRaised);
+  });
+
+  test.for<[number, string]>([
+    [59, '90 warning'],
+    [60, '91 brief'],
+  ])('returns at once only within a minute of its end: after %i s it is "%s"', ([seconds, change]) => {
+    expect(changesIn([[31, slot], [seconds], [1, slot]])).toBe(`0 brief, 5 pending, 30 warning, 31 passing, ${change}`);
+  });
+
+  test.for<[number, string]>([
+    [4, '32 brief, 37 pending, 38 warning'],
+    [5, '33 brief, 38 pending, 63 warning'],
+  ])('starts counting again only after a break of 5 s: after %i s it is "%s"', ([seconds, changes]) => {
+    expect(changesIn([[28, slot], [seconds], [31, slot]])).toBe(`0 brief, 5 pending, 28 passing, ${changes}`);
+  });
+
+  test('forgets a state ten minutes after its end, and is then left as it is', () => {
+    const ended = alarmAfter(alarmAfter(noAlarm, [slot], 0), [], 1_000);
+    expect(alarmAfter(ended, [], 600_999).occurrences.size).toBe(1);
+    const atRest = alarmAfter(ended, [], 601_000);
+    expect(atRest.occurrences.size).toBe(0);
+    expect(alarmAfter(atRest, [], 602_000)).toBe(atRest);
+  });
+
   test('is raised by a state that is present most of the time', () => {
     expect(changesIn(repeated(12, [4, slot], [1]))).toContain('warning');
   });
@@ -89,6 +119,15 @@ describe('the alarm', () => {
 
   test.for<[string, readonly Phase[], string]>([
     ['nothing is wrong', [[3, missing], [1]], '3 passing'],
+    ['it has read the keys, if nothing is wrong', [[1]], '0 passing'],
+    [
+      'a series of states has lasted',
+      [
+        [20, slot],
+        [20, missing],
+      ],
+      '30 warning',
+    ],
     ['a state has lasted', [[31, noStandby]], '30 critical'],
     [
       'it sees harm',
@@ -109,6 +148,28 @@ describe('the alarm', () => {
     const view = withKeys('beta', {}, { session: { kind: 'none', why: 'not created yet' } });
     const started = { ...view, self: { ...view.self, name }, memory: { ...view.memory, alarm: noAlarm } };
     expect(nextAlarm(started, [])?.state).toBe(state);
+  });
+
+  /** The View of an agent without a session, which is a finding that must last. */
+  function viewWith(alarm: Alarm, keys: Partial<ClusterKeys> = {}): View {
+    const view = withKeys('beta', keys, { session: { kind: 'none', why: 'not created yet' } });
+    return { ...view, memory: { ...view.memory, alarm } };
+  }
+
+  test('of an agent that only the roster remembers begins as restarted', () => {
+    const members = new Map([...someKeys().members].filter(([name]) => name !== 'beta'));
+    const roster = aKey(new Map([['beta', { connUrl: null, lastSeenWallMs: null }]]));
+    expect(nextAlarm(viewWith(noAlarm, { members, roster }), [])?.state).toBe('restarted');
+  });
+
+  test('that has been decided does not become undecided again', () => {
+    expect(nextAlarm(viewWith({ ...noAlarm, state: 'warning' }), [])?.state).toBe('warning');
+  });
+
+  test('is left alone before the keys are read, and by an agent that registers no service', () => {
+    const view = viewWith(noAlarm);
+    expect(nextAlarm({ ...view, consul: { ...view.consul, keys: null } }, [])).toBe(noAlarm);
+    expect(nextAlarm({ ...view, self: { ...view.self, registerService: false } }, [])).toBe(noAlarm);
   });
 });
 

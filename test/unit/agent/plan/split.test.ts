@@ -1,6 +1,6 @@
-import { expect, test } from 'vitest';
-import { promotedIn, splitIn, whichToStop } from '../../../../src/cluster/split.ts';
-import type { Member } from '../../../../src/domain/cluster.ts';
+import { describe, expect, test } from 'vitest';
+import { promotedIn, provenPrimaries, splitIn, whichToStop } from '../../../../src/cluster/split.ts';
+import type { ClusterKeys, Member } from '../../../../src/domain/cluster.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../../support/turns.ts';
 
@@ -80,4 +80,65 @@ test('a leader whose timeline is unknown is not taken for a former primary', () 
 
 test('one primary is no split', () => {
   expect(splitIn(someKeys())).toBeNull();
+});
+
+/** Each of these members reports a running primary, unless its entry says otherwise. */
+function primariesWith(
+  members: Readonly<Record<string, Partial<Member>>>,
+  over: Partial<ClusterKeys> = {},
+): ClusterKeys {
+  const entries = Object.entries(members).map(
+    ([name, more]) => [name, aKey(aMember(name, { role: 'primary', ...more }), { session: sessionOf(name) })] as const,
+  );
+  return someKeys({ members: new Map(entries), ...over });
+}
+
+describe('a member counts as promoted', () => {
+  const later = { timeline: 2 };
+  const foreign = { ...later, extras: { ...aMember('beta').extras!, problems: ['system_identifier'] } };
+
+  test("if it is the only primary on a later timeline than the leader's", () => {
+    expect(promotedIn(primariesWith({ alpha: {}, beta: later }))).toBe('beta');
+  });
+
+  test.for<[string, ClusterKeys]>([
+    ['there is no leader', primariesWith({ alpha: {}, beta: later }, { leader: null })],
+    ['the leader reports no running primary', primariesWith({ alpha: { state: 'stopped' }, beta: later, gamma: {} })],
+    ['it is the leader', primariesWith({ alpha: later, beta: {} })],
+    ['another member has been promoted too', primariesWith({ alpha: {}, beta: later, gamma: later })],
+    ['it belongs to another cluster', primariesWith({ alpha: {}, beta: foreign })],
+  ])('unless %s', ([, found]) => {
+    expect(promotedIn(found)).toBeNull();
+  });
+});
+
+describe("an agent's own primary", () => {
+  const both = ['alpha', 'beta'];
+
+  test('counts even on an older timeline, because it has just been polled', () => {
+    const promoted = primariesWith({ alpha: {}, beta: { timeline: 2 } });
+    expect(provenPrimaries(promoted, both, { name: 'alpha', timeline: 1 })).toEqual(both);
+  });
+
+  test('counts with the timeline of that poll, which its key may not have yet', () => {
+    expect(provenPrimaries(keys, both, { name: 'beta', timeline: 2 })).toEqual(['beta']);
+  });
+
+  test('is named without a host while it has no key', () => {
+    const here = { name: 'gamma', connUrl: 'postgres://gamma.test:5432/postgres' };
+    expect(textOf(whichToStop(someKeys(), ['alpha', 'gamma'], here))).toContain(
+      'If it runs, stop PostgreSQL on gamma; if clients write there, stop PostgreSQL on alpha (host alpha.test) instead',
+    );
+  });
+});
+
+test('without a leader or a later timeline, the operator chooses the primary to keep', () => {
+  expect(textOf(splitIn({ ...keys, leader: null })?.fix ?? null)).toMatch(
+    /^keep only the one that clients write to: stop PostgreSQL on alpha \(host alpha.test\), or stop PostgreSQL on beta /,
+  );
+});
+
+test('two primaries whose addresses are unknown are not taken for one server', () => {
+  const unknown = primariesWith({ alpha: { connUrl: null }, beta: { connUrl: null } });
+  expect(textOf(splitIn(unknown)?.fix ?? null)).toContain('If it runs, stop PostgreSQL on beta;');
 });
