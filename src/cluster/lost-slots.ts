@@ -31,7 +31,6 @@ export function lostSlots(keys: ClusterKeys): readonly Concern[] {
 
 function bestHolderOf(keys: ClusterKeys, slot: string): string | null {
   const holders = lastCopiesOf(keys, slot);
-  if (holders.length === 0) return null;
   const best = rankingIn(keys).order.find(({ name, isSuperseded }) => holders.includes(name) && !isSuperseded);
   return best?.name ?? null;
 }

@@ -23,7 +23,7 @@ export function splitIn(keys: ClusterKeys): Split | null {
 export function promotedIn(keys: ClusterKeys): string | null {
   const leader = leaderName(keys);
   const primaries = primariesIn(keys);
-  if (leader === null || primaries.length < 2 || !primaries.includes(leader)) return null;
+  if (leader === null || !primaries.includes(leader)) return null;
   const [only = leader, ...others] = provenPrimaries(keys, primaries, null);
   if (only === leader || others.length > 0) return null;
   const isOfOtherCluster = keys.members.get(only)?.value?.extras?.problems.includes('system_identifier') === true;
