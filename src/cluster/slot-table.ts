@@ -1,7 +1,6 @@
 // The verdict on each slot on each member. Every report reads it from here, so that no two of them disagree.
 
 import { onceForEach, onceForInputs } from '../base/once.ts';
-import { trueFirst } from '../base/true-first.ts';
 import { type ClusterKeys, type Key, leaderName, type Member, type Status } from '../domain/cluster.ts';
 import type { Lsn } from '../domain/lsn.ts';
 import type { SlotVerdict, Verdict } from '../domain/slot.ts';
@@ -77,7 +76,7 @@ export function membersInTable(keys: ClusterKeys, own: OwnVerdicts | null = null
   const names = new Set(keys.members.keys());
   if (own !== null) names.add(own.member);
   const byName = [...names].sort();
-  return byName.toSorted((a, b) => trueFirst(a === leader, b === leader));
+  return [...byName.filter((name) => name === leader), ...byName.filter((name) => name !== leader)];
 }
 
 interface Column {
