@@ -142,7 +142,7 @@ describe('a slot that will soon be invalidated', () => {
 
   const transaction = 'look for an open or prepared transaction on the primary';
   const slow = 'start the consumer, or find out why it is slow';
-  const keepsUp = { restartLsn: 0n };
+  const keepsUp = { restartLsn: 0x800n };
   const isBehind = { restartLsn: 0x2000n };
 
   test.for<[string, { restartLsn: bigint }, boolean, readonly string[]]>([
