@@ -4,7 +4,7 @@ import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, type Slot, tableSyncSlotPattern } from '../../domain/slot.ts';
 import { walHolderName } from '../../domain/template.ts';
-import { xidPrecedes } from '../../domain/xid.ts';
+import { type Xid, xidPrecedes } from '../../domain/xid.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { configOf, findSlot, isIgnored, slotFailure } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -44,7 +44,7 @@ function anchorAction(view: View, look: ServerLook, orphans: readonly Slot[]): A
   if (first === undefined) return null;
   // A template would also hold them, but it may advance before PostgreSQL has synchronised.
   const oldest = [...others, ...templateSlots(look).filter(isWhole)].reduce(
-    (old, slot) => (xidPrecedes(slot.catalogXmin ?? 0, old.catalogXmin ?? 0) ? slot : old),
+    (old, slot) => (xidPrecedes(slot.catalogXmin, old.catalogXmin) ? slot : old),
     first,
   );
   const { database, plugin } = oldest;
@@ -65,8 +65,10 @@ export function isAnchorNeeded(view: View, look: ServerLook): boolean {
   return hasRoom(look, 1) && waiting.slots.size > 0 && view.nowMs - waiting.sinceMs < anchorForMs;
 }
 
+type WholeSlot = LogicalSlot & { readonly confirmedFlushLsn: Lsn; readonly catalogXmin: Xid };
+
 /** Whether a copy of the slot would hold the same WAL and catalog rows. */
-function isWhole(slot: LogicalSlot): slot is LogicalSlot & { readonly confirmedFlushLsn: Lsn } {
+function isWhole(slot: LogicalSlot): slot is WholeSlot {
   const isHolding = slot.confirmedFlushLsn !== null && slot.restartLsn !== null && slot.catalogXmin !== null;
   return isHolding && invalidationOf(slot) === null && slot.walOnDisk !== false;
 }

@@ -29,11 +29,11 @@ interface Step {
 export function planPrimaryDrops(view: View): readonly Intent[] {
   // A write in progress may be withdrawing the record.
   const isWriting = view.running.has('consul:leader') || isUnconfirmed(view, 'consul:leader');
-  return stepsOf(view).map(({ intent, record }) =>
-    record === undefined || (!isWriting && isSamePlan(lastDropOf(view.memory, record.slot), record))
-      ? intent
-      : hold(`slot ${record.slot}`, { code: 'drop_not_recorded' }),
-  );
+  return stepsOf(view).map(({ intent, record }) => {
+    if (record === undefined) return intent;
+    const isRecorded = !isWriting && isSamePlan(lastDropOf(view.memory, record.slot), record);
+    return isRecorded ? intent : hold(`slot ${record.slot}`, { code: 'drop_not_recorded' });
+  });
 }
 
 /** The records of the drops that are due now. */
@@ -43,10 +43,15 @@ export function dueDrops(view: View): readonly SlotDrop[] {
 
 /** Whether the record announces this drop. The agent itself advances physical slots, so their positions are not compared. */
 export function isSamePlan(recorded: SlotDrop | undefined, due: SlotDrop): boolean {
-  if (recorded?.state !== 'planned' || recorded.slot !== due.slot || recorded.incarnation !== due.incarnation)
-    return false;
-  const isEmpty = ({ from, to }: SlotDrop): boolean => from === to;
-  return due.type === 'physical' || (recorded.from === due.from && isEmpty(recorded) === isEmpty(due));
+  if (recorded?.state !== 'planned') return false;
+  const isSameSlot = recorded.slot === due.slot && recorded.incarnation === due.incarnation;
+  if (!isSameSlot) return false;
+  if (due.type === 'physical') return true;
+  return recorded.from === due.from && discardsChanges(recorded) === discardsChanges(due);
+}
+
+function discardsChanges({ from, to }: SlotDrop): boolean {
+  return from !== to;
 }
 
 const stepsOf = onceForEach((view: View): readonly Step[] => {
@@ -70,13 +75,12 @@ function surplusStep(view: View, look: ServerLook, slot: Slot): Step | null {
     return waits({ code: 'drop_needs_key', key: 'config' });
   const retirement = retiringSlots(view).get(slot.name);
   if (slot.type === 'physical') {
-    return retirement?.ended === null
-      ? null
-      : dropStep(view, look, slot, { code: retirement?.ended ?? 'nobody_streams' });
+    if (retirement === undefined) return dropStep(view, look, slot, { code: 'nobody_streams' });
+    return retirement.ended === null ? null : dropStep(view, look, slot, { code: retirement.ended });
   }
   if (retirement === undefined) return null;
-  const idle = view.memory.native.idle.get(slot.name);
-  const isAbandoned = !slot.active && idle !== undefined && view.nowMs - idle.sinceMs >= unusedForMs;
+  const idle = slot.active ? undefined : view.memory.native.idle.get(slot.name);
+  const isAbandoned = idle !== undefined && view.nowMs - idle.sinceMs >= unusedForMs;
   if (retirement.ended !== null) {
     const cause: Reason = { code: retirement.ended };
     return isAbandoned
@@ -84,7 +88,8 @@ function surplusStep(view: View, look: ServerLook, slot: Slot): Step | null {
       : waits({ code: 'drop_waits_for_disuse', cause, seconds: unusedForMs / 1_000 });
   }
   if (invalidSlots(view).size > 0) return waits({ code: 'drop_needs_key', key: 'config' });
-  if (!isAbandoned || view.nowWallMs - retirement.sinceWallMs < drainedAfterMs) return null;
+  const mayEndEarly = isAbandoned && view.nowWallMs - retirement.sinceWallMs >= drainedAfterMs;
+  if (!mayEndEarly) return null;
   if (idle.isDrained === undefined)
     return { intent: act({ kind: 'check_drained', slot: slot.name, database: slot.database }) };
   return idle.isDrained ? dropStep(view, look, slot, { code: 'drained' }) : null;

@@ -6,6 +6,7 @@
 // saw as one therefore keeps its old slots. That costs disk space, whereas the opposite error costs a consumer's position.
 // The last copy of a slot that the primary has lost stays too, and no leftover is dropped while Consul is silent.
 
+import { hasReached } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot } from '../../domain/slot.ts';
 import { isTemplateName } from '../../domain/template.ts';
@@ -51,7 +52,6 @@ function dropLeftover(view: View, slot: LogicalSlot): Intent {
 
 /** Whether the leader has recorded the drop of this very slot. A copy beyond the recorded position may be of a later slot. */
 function isRecordedAsDropped(memory: Memory, { name, confirmedFlushLsn }: LogicalSlot): boolean {
-  const droppedAt = lastDropOf(memory, name)?.from ?? null;
-  if (droppedAt === null || confirmedFlushLsn === null) return false;
-  return confirmedFlushLsn <= droppedAt;
+  const droppedAt = lastDropOf(memory, name)?.from;
+  return confirmedFlushLsn !== null && hasReached(droppedAt, confirmedFlushLsn);
 }

@@ -154,7 +154,9 @@ function inTheWay(look: ServerLook, followed: FollowedSlot): readonly Intent[] {
   const local = findSlot(look, followed.name);
   if (local === undefined) return [];
   if (local.type === 'physical') return [hold(`slot ${followed.name}`, { code: 'physical_slot_here' })];
-  const damage = local.active || local.synced || local.temporary ? damageOf(followed, local) : null;
+  const isHeld = local.active || local.synced || local.temporary;
+  if (!isHeld) return [];
+  const damage = damageOf(followed, local);
   if (damage === null || damage.kind === 'ready') return [];
   return [hold(`slot ${followed.name}`, { code: 'in_use_before_replacement', cause: damage.reason })];
 }
@@ -175,7 +177,9 @@ function probe(view: View, look: ServerLook, followed: readonly FollowedSlot[]):
   if ([...view.running.values()].some(({ action }) => action.kind === 'probe_slot')) return [];
   for (const { name, position: target } of followed) {
     const local = localLogical(look, name);
-    if (local?.synced !== true || local.temporary || lossOf(local) !== null || !isReadDue(view, local)) continue;
+    if (local?.synced !== true) continue;
+    const isUsable = !local.temporary && lossOf(local) === null;
+    if (!isUsable || !isReadDue(view, local)) continue;
     const action = { kind: 'probe_slot', slot: name, database: local.database, target } as const;
     if (mayStart(view, action).kind === 'pass') return [act(action)];
   }

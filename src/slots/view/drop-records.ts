@@ -15,5 +15,6 @@ const lastDrops = onceForEach(
 /** The record of the drop of a logical slot that `status` still lists; undefined = there is none. */
 export function dropOfPublished(memory: Memory, name: string): SlotDrop | undefined {
   const drop = lastDropOf(memory, name);
-  return drop?.incarnation === memory.lastStatus?.extras?.logical.get(name)?.incarnation ? drop : undefined;
+  const published = memory.lastStatus?.extras?.logical.get(name);
+  return drop?.incarnation === published?.incarnation ? drop : undefined;
 }
