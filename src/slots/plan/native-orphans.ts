@@ -26,7 +26,7 @@ const anchorForMs = 60_000;
  */
 export function planOrphans(view: View, look: ServerLook): readonly Intent[] {
   const orphans = nativeOrphans(view, look);
-  const anchor = orphans.length > 0 ? anchorAction(view, look, orphans) : null;
+  const anchor = anchorAction(view, look, orphans);
   return anchor !== null ? [act(anchor)] : orphans.map((slot) => dropOrphan(view, slot));
 }
 

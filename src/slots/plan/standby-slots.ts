@@ -119,11 +119,10 @@ function planNewCopies(view: View, look: ServerLook, slots: readonly ClassifiedS
  * restart could provide that copy.
  */
 function mayNeedTemplateLater(view: View, look: ServerLook, { slot, state }: ClassifiedSlot): boolean {
-  if (state === 'missing' || state === 'native') return false;
+  if (methodOf(view, look, slot) !== 'template' || slot.report.invalidation !== null) return false;
   const isBlocked = state === 'name_taken' || inTheWay(look, slot).length > 0;
   const mayBeReplaced = mayNeedRepair(view, slot) && isOlder(view, look, slot) && isReplaceable(view, look, slot);
-  if (!isBlocked && !mayBeReplaced) return false;
-  return methodOf(view, look, slot) === 'template' && slot.report.invalidation === null;
+  return isBlocked || mayBeReplaced;
 }
 
 /**
