@@ -1,10 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
-import { walHolderName } from '../../../../src/domain/template.ts';
+import type { LogicalSlot } from '../../../../src/domain/slot.ts';
+import { templateName, walHolderName } from '../../../../src/domain/template.ts';
+import { keptOrphanBecause } from '../../../../src/slots/plan/native-orphans.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aSyncedSlot, nativeKeys, nativeLook, type NativeSituation, onStandby } from '../../../support/native.ts';
 import { actionsOf, after, done, failed, holdOf, kindsOf, later } from '../../../support/situations.ts';
-import { aLogicalSlot, aPhysicalSlot } from '../../../support/turns.ts';
+import { aLedger, aLogicalSlot, aPhysicalSlot } from '../../../support/turns.ts';
 
 const changesOf = (view: View) => actionsOf(view, 'alter_settings').flatMap((action) => action.changes);
 const problemsOf = (view: View): readonly string[] => plan(view).problems.map((problem) => problem.code);
@@ -23,6 +25,12 @@ describe('a slot that stops the synchronisation of all', () => {
       'ignored',
       { slots: [orphan], config: { slots: new Map(), ignoreSlots: [{ database: 'shop' }] } },
       'it matches ignore_slots',
+      'native_orphan',
+    ],
+    [
+      "a consumer's own",
+      { slots: [orphan], view: { ledger: aLedger('beta', { clusterSlots: [] }) } },
+      'a consumer created it directly on this standby',
       'native_orphan',
     ],
     ['there in pause', { slots: [orphan], config: { pause: true } }, 'the cluster is paused', null],
@@ -55,6 +63,12 @@ describe('a slot that stops the synchronisation of all', () => {
     for (const kind of ['drop_slot', 'copy_from_template']) expect(kindsOf(view)).not.toContain(kind);
     expect(holdOf(view, 'slot orders')).toContain(why);
     if (problem !== null) expect(problemsOf(view)).toContain(problem);
+  });
+
+  test('is left alone until a configuration has been read, which is given as the reason', () => {
+    expect(keptOrphanBecause({ ...onStandby({ slots: [orphan] }), config: null }, orphan)).toEqual({
+      code: 'no_config',
+    });
   });
 
   test('is left alone while Consul does not answer, or says nothing certain', () => {
@@ -151,6 +165,18 @@ describe('the copy that holds what a dropped slot held', () => {
       { kind: 'look', startedAtMs: view.nowMs, look: nativeLook({ slots: [orphan, older] }) },
     ]);
     expect(actionsOf(both, 'copy_from_template')).toMatchObject([{ slot: walHolderName, template: 'sales' }]);
+  });
+
+  test.for<[string, Partial<LogicalSlot>, string]>([
+    ['is of the template if that is older', {}, templateName('shop')],
+    ['is not of a newer template', { catalogXmin: 800 }, 'orders'],
+    ['is not of a template that is still being created', { confirmedFlushLsn: null }, 'orders'],
+    ['is not of a template that holds no WAL', { restartLsn: null }, 'orders'],
+    ['is not of a template that holds no catalog rows', { catalogXmin: null }, 'orders'],
+  ])('%s', ([, over, source]) => {
+    const template = aLogicalSlot({ name: templateName('shop'), catalogXmin: 600, ...over });
+    const copies = actionsOf(onStandby({ slots: [orphan, template] }), 'copy_from_template');
+    expect(copies).toMatchObject([{ slot: walHolderName, template: source }]);
   });
 
   test('is not made of what holds nothing, or where there is no room', () => {

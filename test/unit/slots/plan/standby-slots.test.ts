@@ -1,6 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { noTags } from '../../../../src/domain/config.ts';
 import type { SlotDrop } from '../../../../src/domain/slot-drop.ts';
+import type { LogicalSlot } from '../../../../src/domain/slot.ts';
+import { planStandbySlots } from '../../../../src/slots/plan/standby-slots.ts';
+import { unknownSlot } from '../../../../src/slots/view/slot-memory.ts';
 import { followedSlots } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
@@ -294,6 +297,39 @@ describe('dropping what nobody follows (S4)', () => {
     const keys = { members: new Map([...someKeys().members, ['gamma', aKey(gamma)]]) };
     const consul = { contact: { kind: 'good', atMs: 0 } as const, keys: someKeys(keys) };
     expect(holdOf(withLook('beta', { receiver }, { config: aConfig(), consul }), 'slots')).toBe(why);
+  });
+});
+
+test('a standby changes no slot while two members report a primary', () => {
+  const gamma = aKey(aMember('gamma', { role: 'primary' }), { session: 'session-gamma' });
+  const keys = someKeys({ members: new Map([...someKeys().members, ['gamma', gamma]]) });
+  const view = withLook('beta', behind, { consul: { contact: { kind: 'good', atMs: 0 }, keys } });
+  expect(planStandbySlots(view)).toMatchObject([{ hold: { subject: 'slots', why: { code: 'several_primaries' } } }]);
+});
+
+describe('an unusable copy', () => {
+  test.for<[string, Partial<LogicalSlot>, boolean]>([
+    ['is reported as blocking its replacement while it is in use', { active: true }, true],
+    ['is reported so if it is temporary', { temporary: true }, true],
+    ['is reported so if PostgreSQL has synchronized it', { synced: true }, true],
+    ['is not reported so if the agent can replace it', {}, false],
+  ])('%s', ([, over, isBlocking]) => {
+    const intents = planStandbySlots(withLook('beta', { slots: [aLogicalSlot({ plugin: 'wal2json', ...over })] }));
+    const codes = intents.flatMap((intent) => (intent.kind === 'hold' ? [intent.hold.why.code] : []));
+    expect(codes.includes('in_use_before_replacement')).toBe(isBlocking);
+  });
+});
+
+describe('a consumer that reads the copy', () => {
+  test.for<[string, number, boolean, number]>([
+    ['is disconnected after 5 s', 5_000, false, 1],
+    ['is not disconnected earlier', 4_999, false, 0],
+    ['is not disconnected in a pause', 5_000, true, 0],
+  ])('%s', ([, readsForMs, pause, count]) => {
+    const reader = { isThere: true, sinceMs: nowMs - readsForMs };
+    const memory = { ...aView('beta').memory, slots: new Map([['orders', { ...unknownSlot, reader }]]) };
+    const look = { versionNum: 160_014, slots: [aLogicalSlot({ active: true })] };
+    expect(actionsOf(withLook('beta', look, { memory, config: aConfig({ pause }) }), 'end_reader')).toHaveLength(count);
   });
 });
 
