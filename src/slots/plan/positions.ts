@@ -1,6 +1,6 @@
 import { formatLsn } from '../../domain/lsn.ts';
 import type { Problem } from '../../domain/problem.ts';
-import { sentenceOf } from '../../domain/reason.ts';
+import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import { act, type Intent } from '../../turn/intent.ts';
 import { freshLook } from '../../turn/select.ts';
@@ -16,9 +16,9 @@ import { walReserveProblems } from './wal-reserve.ts';
 export function planPositions(view: View): readonly Intent[] {
   const passing = passingOf(view);
   if (passing.kind === 'due') return [act({ kind: 'pass_positions', beyond: passing.beyond })];
-  return freshLook(view.local)?.settings.closedToWriters === true && freshLook(view.local)?.role === 'primary'
-    ? [act({ kind: 'pass_positions', beyond: null })]
-    : [];
+  const look = freshLook(view.local);
+  const isStillClosed = look?.role === 'primary' && look.settings.closedToWriters;
+  return isStillClosed ? [act({ kind: 'pass_positions', beyond: null })] : [];
 }
 
 export function positionProblems(view: View): readonly Problem[] {
@@ -27,10 +27,13 @@ export function positionProblems(view: View): readonly Problem[] {
   const what =
     `consumers of the former primary may have read up to ${formatLsn(passing.beyond)}, and miss what this server writes until its WAL ` +
     `gets there. The WAL cannot be advanced: ${sentenceOf(passing.why)}`;
-  const privileges = freshLook(view.local)?.privileges;
+  return [{ code: 'consumers_ahead', severity: 'error', what, fix: fixFor(view, passing.why) }];
+}
+
+function fixFor(view: View, obstacle: Reason): Problem['fix'] {
   const { limit, disk, privilege, other } = hints.consumers_ahead;
-  const ofOthers = privileges?.switchWal === false ? privilege(siteOf(view), privileges.role) : other;
-  const fix =
-    passing.why.code === 'skip_exceeds_limit' ? limit : passing.why.code === 'skip_exceeds_disk' ? disk : ofOthers;
-  return [{ code: 'consumers_ahead', severity: 'error', what, fix }];
+  if (obstacle.code === 'skip_exceeds_limit') return limit;
+  if (obstacle.code === 'skip_exceeds_disk') return disk;
+  const privileges = freshLook(view.local)?.privileges;
+  return privileges?.switchWal === false ? privilege(siteOf(view), privileges.role) : other;
 }

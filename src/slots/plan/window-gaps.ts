@@ -1,4 +1,4 @@
-import type { Lsn } from '../../domain/lsn.ts';
+import { isPast, type Lsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../domain/server.ts';
 import type { Gap } from '../../domain/slot.ts';
 import { act, type Intent } from '../../turn/intent.ts';
@@ -41,18 +41,15 @@ function wasPublishedBeyond({ memory }: View, look: ServerLook, slot: string, br
   const { promotion, lastStatus } = memory;
   const isOfFormer = lastStatus?.extras != null && lastStatus.extras.timeline < look.timeline;
   const published = isOfFormer ? lastStatus.slots : promotion?.before.published;
-  const position = published?.get(slot);
-  return position !== undefined && position > branch;
+  return isPast(published?.get(slot), branch);
 }
 
 /** Checks the windows that earlier successors have left unchecked (S9.17). */
 export function planWindowChecks(view: View): readonly Intent[] {
   const look = freshLook(view.local);
   if (look === null) return [];
-  const {
-    timeline,
-    settings: { walSegmentBytes: segmentBytes = defaultWalSegmentBytes },
-  } = look;
+  const { timeline } = look;
+  const segmentBytes = look.settings.walSegmentBytes ?? defaultWalSegmentBytes;
   return (inheritedWindows(view, look) ?? [])
     .filter(({ commits }) => commits === undefined)
     .map(({ from, to }) => act({ kind: 'check_window', range: { timeline, segmentBytes, from, to } }));

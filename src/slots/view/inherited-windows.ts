@@ -27,8 +27,10 @@ export interface InheritedWindow extends Pick<SkipWindow, 'from' | 'beyond' | 's
  */
 export function inheritedWindows(view: View, look: ServerLook): readonly InheritedWindow[] | null {
   const { lastStatus: status, lastSlotHistory, positions } = view.memory;
-  if (look.role !== 'primary' || status?.extras == null || look.timeline <= status.extras.timeline + 1) return [];
+  if (look.role !== 'primary' || status?.extras == null) return [];
   const { timeline: published, logical, remote } = status.extras;
+  const hasTimelinesBetween = look.timeline > published + 1;
+  if (!hasTimelinesBetween) return [];
   if (readOfLeader(view, status) === null) return [];
   const { history } = view.local;
   if (history?.timeline !== look.timeline) return view.reported.has('timeline_history_unreadable') ? [] : null;
@@ -37,9 +39,11 @@ export function inheritedWindows(view: View, look: ServerLook): readonly Inherit
   return history.switches.flatMap(({ timeline, lsn: end }, index, switches): InheritedWindow[] => {
     const branch = switches[index - 1];
     if (branch === undefined || timeline <= published) return [];
-    if (recorded.some((entry) => entry.timeline === timeline && entry.writableFrom !== undefined)) return [];
+    const isRecorded = recorded.some((entry) => entry.timeline === timeline && entry.writableFrom !== undefined);
+    if (isRecorded) return [];
     // A successor can fail before it lists its timeline. The latest possible one has the widest window.
-    const latest = earlier.length - (switches.length - index);
+    const timelinesFromHere = switches.length - index;
+    const latest = earlier.length - timelinesFromHere;
     const possible = earlier.findLastIndex((_, at) => at <= latest && mayHaveBegun(earlier, at, timeline, published));
     const succession = successionAt(earlier, possible < 0 ? latest : possible);
     const isAnnounced = succession.own !== undefined;
@@ -61,7 +65,8 @@ function readUntil(view: View, status: Status, { earlier, own }: Succession): Ls
   const author = failsafeCeilingAuthor(view.memory);
   const isFinal = (status.extras?.ceiling ?? Infinity) <= status.optime;
   const isOfEarlier = earlier.some(({ member }) => member === author);
-  const counts = isOfEarlier || (!isFinal && author !== own?.member);
-  const read = counts ? readOfLeader(view, status) : furthestRead(status);
+  const isOfSuccessor = author === own?.member;
+  const failsafeCeilingApplies = isOfEarlier || (!isFinal && !isOfSuccessor);
+  const read = failsafeCeilingApplies ? readOfLeader(view, status) : furthestRead(status);
   return read ?? nothingRead;
 }

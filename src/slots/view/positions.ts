@@ -26,7 +26,7 @@
 import { boundOfSite } from '../../cluster/site-bound.ts';
 import { isDone, type Outcome } from '../../domain/action.ts';
 import type { Status } from '../../domain/cluster.ts';
-import { type Lsn, maxKnownLsn, maxLsn, minLsn } from '../../domain/lsn.ts';
+import { isPast, type Lsn, maxKnownLsn, maxLsn, minLsn } from '../../domain/lsn.ts';
 import type { PositionMemory } from '../../domain/positions.ts';
 import type { Reason } from '../../domain/reason.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
@@ -124,7 +124,7 @@ function readOfConsumers(view: View): Lsn | null {
 function estimateWithinReach(view: View): Lsn | null {
   const reach = endOfWal(freshLook(view.local)) + mostPassedBytes;
   const ofLeader = readOfLeader(view, view.memory.lastStatus);
-  if (ofLeader !== null && ofLeader > reach) return null;
+  if (isPast(ofLeader, reach)) return null;
   const ofOtherSite = estimatedBeyond(view);
   if (ofOtherSite === null) return ofLeader;
   return maxKnownLsn(ofLeader, minLsn(ofOtherSite, reach));
@@ -208,8 +208,10 @@ function unpassableBecause(failures: ReadonlyMap<string, Failure>, look: ServerL
 /** Why clients can't use this primary for the moment; null = they can. */
 export function closedBecause(view: View): Reason | null {
   const kind = view.running.get('server')?.action.kind;
-  const isDue = kind === 'promote' || kind === 'pass_positions' || passingOf(view).kind === 'due';
-  return isDue || freshLook(view.local)?.settings.closedToWriters === true ? { code: 'positions_to_pass' } : null;
+  const isUnderWay = kind === 'promote' || kind === 'pass_positions';
+  const isReadOnly = freshLook(view.local)?.settings.closedToWriters === true;
+  const isClosed = isUnderWay || isReadOnly || passingOf(view).kind === 'due';
+  return isClosed ? { code: 'positions_to_pass' } : null;
 }
 
 /** Updates the memory after a look; `before`: the previous look. */
@@ -217,14 +219,17 @@ export function positionsAfterLook(view: View, before: ServerLook | null, look: 
   const known = view.memory.positions;
   const end = look.currentLsn;
   if (look.role === 'standby' || end === null) return noPositions;
-  const isSame = before?.role === 'primary' && before.timeline === look.timeline;
+  const isSamePrimary = before?.role === 'primary' && before.timeline === look.timeline;
   const ahead = new Map<string, Lsn>();
   // A look reads the end of the WAL before the slots. So only positions from the previous look are certainly beyond it.
-  for (const [name, claimed] of isSame ? claimedPositions(before) : []) if (claimed > end) ahead.set(name, claimed);
+  if (isSamePrimary) {
+    for (const [name, claimed] of claimedPositions(before)) if (claimed > end) ahead.set(name, claimed);
+  }
   // A WAL switch moves the position without writing anything. Our own skip must not enlarge the next one.
   const written = look.paddingBytes === undefined ? end : end - look.paddingBytes;
   const pace = paceAfter(view.nowMs, closedBecause(view) === null ? known.pace : null, written);
-  return { ...(isSame ? known : noPositions), pace, ahead };
+  const kept = isSamePrimary ? known : noPositions;
+  return { ...kept, pace, ahead };
 }
 
 function paceAfter(nowMs: number, before: PositionMemory['pace'], end: Lsn): PositionMemory['pace'] {
@@ -241,12 +246,13 @@ export function positionsAfterOutcome(view: View, outcome: Extract<Outcome, { ki
   const known = view.memory.positions;
   if (isDone('check_window', outcome.done))
     return { ...known, checked: [...known.checked, { ...outcome.done.action.range, commits: outcome.done.result }] };
-  if (!isDone('pass_positions', outcome.done) || view.local.look?.settings.closedToWriters !== false) return known;
+  if (!isDone('pass_positions', outcome.done)) return known;
+  const wasWritable = view.local.look?.settings.closedToWriters === false;
   const { promotion } = view.memory;
+  if (!wasWritable || promotion === null) return known;
   const skipped = new Map(known.skipped);
   // The last look at the standby may miss its newest WAL. `slot_history` decides later where that ended.
-  for (const [name, read] of promotion === null ? [] : readBeyond(promotion))
-    skipped.set(name, { read, to: outcome.done.result.before });
+  for (const [name, read] of readBeyond(promotion)) skipped.set(name, { read, to: outcome.done.result.before });
   return { ...known, skipped };
 }
 

@@ -1,4 +1,5 @@
-import type { Status } from '../../domain/cluster.ts';
+import type { ClusterKeys, Status } from '../../domain/cluster.ts';
+import type { Term } from '../../domain/lead.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { defaultWalSegmentBytes } from '../../domain/server.ts';
 import { type BranchPoint, readAtBranch, type ReadBound } from '../../domain/skip-target.ts';
@@ -30,18 +31,25 @@ export interface Succession {
 }
 
 /** Oldest first. */
-export function successorsOf({ consul: { keys } }: View, { extras }: Status): readonly Successor[] {
-  // A term is a Raft index, so it also compares with the index of a Patroni's `status`.
-  // A `status` that only this agent remembers may be from a lost Consul, whose terms all precede the listed ones.
-  const isOfLost = keys?.status == null && keys?.terms?.value?.every(({ term }) => term !== extras?.term) === true;
-  const since = isOfLost && extras !== null ? 0 : (extras?.term ?? keys?.status?.modifyIndex ?? Infinity);
-  const terms = (keys?.terms?.value ?? []).filter(({ term }) => term > since);
+export function successorsOf({ consul: { keys } }: View, status: Status): readonly Successor[] {
+  const terms = keys === null ? [] : termsAfter(keys, status);
   const elected = terms.map(({ leader: member, term, timeline }): Successor => ({
     member,
     term,
     ...(timeline === null ? {} : { timeline }),
   }));
-  return [...(extras?.successors ?? []), ...elected];
+  return [...(status.extras?.successors ?? []), ...elected];
+}
+
+/** The listed terms that began after this `status` was written. */
+function termsAfter(keys: ClusterKeys, { extras }: Status): readonly Term[] {
+  const terms = keys.terms?.value ?? [];
+  // A term is a Raft index, so it also compares with the index of a Patroni's `status`.
+  if (extras === null) return terms.filter(({ term }) => term > (keys.status?.modifyIndex ?? Infinity));
+  // A `status` that only this agent remembers may be from a lost Consul, whose terms all precede the listed ones.
+  const isOfLostConsul = keys.status === null && terms.every(({ term }) => term !== extras.term);
+  const since = isOfLostConsul ? 0 : extras.term;
+  return terms.filter(({ term }) => term > since);
 }
 
 /**
@@ -70,12 +78,15 @@ export function successionAt(successors: readonly Successor[], index: number): S
 export function presentSuccession(view: View, status: Status): Succession {
   const successors = successorsOf(view, status);
   const last = successors.at(-1);
-  const leader = view.consul.keys?.leader;
-  const isPresent =
-    last?.term === undefined
-      ? last?.member === view.self.name
-      : leader?.session != null && leader.modifyIndex === last.term;
-  return successionAt(successors, successors.length - (isPresent ? 1 : 0));
+  if (last !== undefined && isPresent(view, last)) return successionAt(successors, successors.length - 1);
+  return successionAt(successors, successors.length);
+}
+
+/** Whether this member has announced that promotion, or its term still holds the leader key. */
+function isPresent({ consul, self }: View, { member, term }: Successor): boolean {
+  if (term === undefined) return member === self.name;
+  const leader = consul.keys?.leader;
+  return leader?.session != null && leader.modifyIndex === term;
 }
 
 /**
