@@ -5,7 +5,7 @@ import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts'
 import type { WalEnd } from '../domain/lead.ts';
 import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import { sentenceOf } from '../domain/reason.ts';
-import { type Heard, heardKinds, type ServerAnswer } from '../domain/server-evidence.ts';
+import { type Heard, heardKinds, type ServerAnswer, type StoppedData } from '../domain/server-evidence.ts';
 import type { Role } from '../domain/server.ts';
 import { isTaggedOut } from './candidates.ts';
 import { configIn } from './config.ts';
@@ -47,20 +47,51 @@ export function rankingOf(keys: ClusterKeys, servers: readonly KnownServer[]): R
   return rank(servers, { leader: leaderName(keys), hasLease: keys.terms !== null, sites: favouredSites(keys) });
 }
 
-/** Every server that the keys name or that has been heard, except the members that are known to have no data. */
+/** Every server that the keys name, or that has been heard or asked. */
 export function serversIn(keys: ClusterKeys, asked: Asked | null = null): readonly KnownServer[] {
-  const heard = asked === null ? heardByAgents(keys) : new Map<string, Heard>();
-  const members = memberNamesIn(keys);
-  const names = new Set([...members, ...heard.keys(), ...(asked?.keys() ?? [])]);
-  return [...names].flatMap((name) => {
-    const unknown = unknownServer(name, members.has(name));
-    const key = keys.members.get(name);
-    const member = key?.session == null ? null : key.value;
-    if (asked === null && isPromotedUnreported(keys, name)) return [withHeard(unknown, 'wal')];
-    const reported = member === null ? withHeard(unknown, heard.get(name)) : asReported(keys, unknown, member);
-    const server = asked === null ? reported : withAnswer(keys, reported ?? unknown, asked.get(name));
-    return server === null ? [] : [server];
+  return asked === null ? serversByKeys(keys) : serversByAnswers(keys, asked);
+}
+
+/** The members that are known to have no data are left out. */
+function serversByKeys(keys: ClusterKeys): readonly KnownServer[] {
+  const heard = heardByAgents(keys);
+  return namedServers(keys, heard.keys()).flatMap((server) => {
+    if (isPromotedUnreported(keys, server.name)) return withHeard(server, 'wal');
+    const member = liveMember(keys, server.name);
+    if (member === null) return withHeard(server, heard.get(server.name));
+    return asReported(keys, server, member) ?? [];
   });
+}
+
+function serversByAnswers(keys: ClusterKeys, asked: Asked): readonly KnownServer[] {
+  return namedServers(keys, asked.keys()).map((server) => {
+    const member = liveMember(keys, server.name);
+    const reported = member === null ? null : asReported(keys, server, member);
+    return withAnswer(keys, reported ?? server, asked.get(server.name));
+  });
+}
+
+/** The members and these other servers, with nothing known but their names. */
+function namedServers(keys: ClusterKeys, others: Iterable<string>): readonly KnownServer[] {
+  const members = memberNamesIn(keys);
+  const names = new Set([...members, ...others]);
+  return [...names].map((name) => unknownServer(name, members.has(name)));
+}
+
+/** What a member's agent reports; null = it has no session, or its key is unreadable. */
+function liveMember(keys: ClusterKeys, name: string): Member | null {
+  const key = keys.members.get(name);
+  return key?.session == null ? null : key.value;
+}
+
+function liveMembers(keys: ClusterKeys): readonly Member[] {
+  return [...keys.members.keys()].flatMap((name) => liveMember(keys, name) ?? []);
+}
+
+/** Only without a leader does it matter what others hear. A standby cluster's streams come from another cluster's primary. */
+function isPrimarySought(keys: ClusterKeys): boolean {
+  const isStandbyCluster = configIn(keys)?.lead.standbyCluster != null;
+  return leaderName(keys) === null && !isStandbyCluster;
 }
 
 /**
@@ -68,13 +99,17 @@ export function serversIn(keys: ClusterKeys, asked: Asked | null = null): readon
  * another standby receives a later timeline.
  */
 function isPromotedUnreported(keys: ClusterKeys, name: string): boolean {
-  const { role, timeline = null, replicationState } = keys.members.get(name)?.value ?? {};
-  if (leaderName(keys) !== null || role !== 'replica' || timeline === null) return false;
-  if (replicationState === 'streaming' || configIn(keys)?.lead.standbyCluster != null) return false;
-  return [...keys.members.values()].some(({ session, value }) => {
-    const isStreaming = session !== null && value?.replicationState === 'streaming';
-    return isStreaming && value.extras?.upstream === name && (value.timeline ?? 0) > timeline;
-  });
+  if (!isPrimarySought(keys)) return false;
+  const member = keys.members.get(name)?.value;
+  if (member?.role !== 'replica' || isStreaming(member)) return false;
+  const { timeline } = member;
+  if (timeline === null) return false;
+  const followers = liveMembers(keys).filter((other) => isStreaming(other) && other.extras?.upstream === name);
+  return followers.some((follower) => (follower.timeline ?? 0) > timeline);
+}
+
+function isStreaming({ replicationState }: Member): boolean {
+  return replicationState === 'streaming';
 }
 
 function memberNamesIn(keys: ClusterKeys): ReadonlySet<string> {
@@ -104,15 +139,15 @@ function unknownServer(name: string, isMember: boolean): KnownServer {
   };
 }
 
-/** What the agents have heard of servers without an agent. A standby cluster's streams come from another cluster's primary. */
+/** The strongest evidence that any agent has of each server without an agent. */
 function heardByAgents(keys: ClusterKeys): ReadonlyMap<string, Heard> {
   const heard = new Map<string, Heard>();
-  if (leaderName(keys) !== null || configIn(keys)?.lead.standbyCluster != null) return heard;
-  for (const { session, value } of keys.members.values()) {
-    if (session === null || value === null) continue;
-    for (const [name, kind] of value.extras?.heard ?? uncheckedStream(keys, value)) {
+  if (!isPrimarySought(keys)) return heard;
+  for (const member of liveMembers(keys)) {
+    for (const [name, kind] of member.extras?.heard ?? uncheckedStream(keys, member)) {
       const known = heard.get(name) ?? 'none';
-      if (heardKinds.indexOf(kind) <= heardKinds.indexOf(known)) heard.set(name, kind);
+      const isAsStrong = heardKinds.indexOf(kind) <= heardKinds.indexOf(known);
+      if (isAsStrong) heard.set(name, kind);
     }
   }
   return heard;
@@ -121,10 +156,14 @@ function heardByAgents(keys: ClusterKeys): ReadonlyMap<string, Heard> {
 /** A receiver keeps reporting a stream from a dead host. So a stream counts only until its agent has asked the server. */
 function uncheckedStream(keys: ClusterKeys, standby: Member): ReadonlyMap<string, Heard> {
   const upstream = standby.extras?.upstream ?? null;
-  if (standby.replicationState !== 'streaming' || hasAgent(keys, upstream)) return new Map();
+  if (!isStreaming(standby) || hasAgent(keys, upstream)) return new Map();
+  return new Map([[upstream ?? presumedUpstream(keys), 'wal']]);
+}
+
+/** A stream from no known member is taken to come from the last leader, unless that has an agent to report on it. */
+function presumedUpstream(keys: ClusterKeys): string {
   const last = lastLeaderIn(keys);
-  const source = upstream ?? (last === null || hasAgent(keys, last) ? unnamedUpstream : last);
-  return new Map([[source, 'wal']]);
+  return last === null || hasAgent(keys, last) ? unnamedUpstream : last;
 }
 
 function hasAgent(keys: ClusterKeys, name: string | null): boolean {
@@ -235,25 +274,36 @@ function riskOf(keys: ClusterKeys, { extras }: Member, slotsAtRisk: number): num
   return absent === undefined ? slotsAtRisk : (slotsAtRisk + absent) / 2;
 }
 
-/** A server that no agent starts. Without a reading of its data, only a primary's last positions are worth a start. */
+/** A server that no agent starts; null = it has no data. */
 function asStopped(keys: ClusterKeys, server: KnownServer, member: Member): KnownServer | null {
-  const data = member.extras?.stoppedData;
-  if (data?.role === null) return null;
-  const role = data?.role ?? lastRoleOf(member);
-  const timeline = data === undefined ? member.timeline : data.timeline;
-  const lastSeen = role === 'primary' ? lastPositionOf(keys, server.name, member) : null;
-  const position = data === undefined ? lastSeen : data.end;
-  const end = timeline === null || position === null ? null : { timeline, position };
-  const scope = keys.initialize?.value ?? '';
-  const isForeign = scope !== '' && (data?.systemIdentifier ?? scope) !== scope;
-  const isSuperseded = isForeign || (role === 'primary' && isOfFormerTenure(keys, server.name, timeline));
+  const reading = member.extras?.stoppedData;
+  if (reading?.role === null) return null;
+  const data = reading ?? lastReportedData(keys, server.name, member);
+  const { role, timeline } = data;
+  const end = timeline === null || data.end === null ? null : { timeline, position: data.end };
   const unknownSlots = role === 'primary' ? [] : slotsToKeep(keys.status?.value);
   const slotRisk = unknownSlots.length + lostSlotsIn(keys).length;
-  const stopped: KnownServer = { ...server, state: 'stopped', role, timeline, end, isSuperseded, slotRisk };
-  if (isForeign) return { ...stopped, end: null, obstacle: 'it belongs to another cluster' };
-  if (isSuperseded) return { ...stopped, obstacle: 'the cluster has continued without its data' };
+  const stopped: KnownServer = { ...server, state: 'stopped', role, timeline, end, slotRisk };
+  if (isOfAnotherCluster(keys, data))
+    return { ...stopped, end: null, isSuperseded: true, obstacle: 'it belongs to another cluster' };
+  if (role === 'primary' && isOfFormerTenure(keys, server.name, timeline))
+    return { ...stopped, isSuperseded: true, obstacle: 'the cluster has continued without its data' };
   if (role === 'standby' && isTaggedOut(member.tags)) return { ...stopped, obstacle: 'it is tagged nofailover' };
   return end === null ? stopped : { ...stopped, obstacle: null };
+}
+
+/** Without a reading of its data, only a primary's last positions are worth a start. */
+function lastReportedData(keys: ClusterKeys, name: string, member: Member): StoppedData {
+  const role = lastRoleOf(member);
+  const end = role === 'primary' ? lastPositionOf(keys, name, member) : null;
+  return { role, systemIdentifier: null, timeline: member.timeline, end };
+}
+
+/** The key `initialize` has the cluster's system identifier. It is empty during a bootstrap. */
+function isOfAnotherCluster(keys: ClusterKeys, { systemIdentifier }: StoppedData): boolean {
+  const ofCluster = keys.initialize?.value ?? '';
+  if (ofCluster === '' || systemIdentifier === null) return false;
+  return systemIdentifier !== ofCluster;
 }
 
 function lastRoleOf({ role }: Member): Role | null {

@@ -27,31 +27,48 @@ export interface PromotionCost {
 
 /** `look`: of the standby that is to be promoted. `asked`: the answers of the other servers. */
 export function promotionCost(keys: ClusterKeys, name: string, look: ServerLook, asked: Asked): PromotionCost {
-  const own = { kind: 'standby', systemIdentifier: look.systemIdentifier, position: furthestOf(look) ?? 0n } as const;
-  const known = serversIn(keys, new Map([...asked, [name, own]]));
-  const slotLosses = slotLossesOn(keys, name, look);
-  const servers = known.map((server) => (server.name === name ? asPolled(server, look, known) : server));
-  const ranking = rankingOf(keys, servers);
+  const ranking = rankingWithPoll(keys, name, look, asked);
   const running = runningPrimaryOf(ranking.answer);
   if (running !== null) return { refusal: refusalBeside(running), losses: [], better: null };
   const here = ranking.order.find((server) => server.name === name);
   if (here === undefined) throw new Error(`the ranking lacks ${name}`);
   const further = ranking.order.find((server) => hasMoreData(server, here)) ?? null;
-  const losses = [...commitLosses(keys, ranking, here, further), ...slotLosses, ...consumerLosses(here)];
-  const safer = ranking.order.find((server) => server.obstacle === null && losesLess(server, here)) ?? null;
-  const better = further ?? furtherLeader(keys, ranking, here) ?? (losses.length === 0 ? null : safer);
+  const losses = [
+    ...commitLosses(keys, ranking, here, further),
+    ...slotLossesOn(keys, name, look),
+    ...consumerLosses(here),
+  ];
+  const withMoreWal = further ?? furtherLeader(keys, ranking, here);
+  const safer = losses.length === 0 ? null : usableThatLosesLess(ranking, here);
   const unheard = ranking.unheard.filter((server) => server.name !== lastLeaderIn(keys));
   const doubts = unheard.map(
     (server) => `the data of ${server.name} is unknown, and commits that only it has will be lost`,
   );
-  return { refusal: null, losses: [...losses, ...doubts], better: better ?? unheard[0] ?? null };
+  const better = withMoreWal ?? safer ?? unheard[0] ?? null;
+  return { refusal: null, losses: [...losses, ...doubts], better };
+}
+
+/** A standby that reports no position counts as having no WAL, so that every other server is the better choice. */
+function rankingWithPoll(keys: ClusterKeys, name: string, look: ServerLook, asked: Asked): Ranking {
+  const position = furthestOf(look) ?? 0n;
+  const own = { kind: 'standby', systemIdentifier: look.systemIdentifier, position } as const;
+  const known = serversIn(keys, new Map([...asked, [name, own]]));
+  const timeline = polledTimeline(look, known);
+  const end = { timeline, position };
+  const servers = known.map((server) => (server.name === name ? { ...server, timeline, end } : server));
+  return rankingOf(keys, servers);
 }
 
 /** A timeline from the control file can be earlier than that of the standby's WAL. Then only positions are compared. */
-function asPolled(server: KnownServer, look: ServerLook, known: readonly KnownServer[]): KnownServer {
-  const timelines = known.flatMap(({ end, isSuperseded }) => (end === null || isSuperseded ? [] : end.timeline));
-  const timeline = look.timelineMayBeStale === true ? Math.max(look.timeline, ...timelines) : look.timeline;
-  return { ...server, timeline, end: { timeline, position: furthestOf(look) ?? 0n } };
+function polledTimeline(look: ServerLook, known: readonly KnownServer[]): number {
+  if (look.timelineMayBeStale !== true) return look.timeline;
+  const current = known.filter(({ isSuperseded }) => !isSuperseded);
+  const timelines = current.flatMap(({ end }) => end?.timeline ?? []);
+  return Math.max(look.timeline, ...timelines);
+}
+
+function usableThatLosesLess({ order }: Ranking, here: KnownServer): KnownServer | null {
+  return order.find((server) => server.obstacle === null && losesLess(server, here)) ?? null;
 }
 
 function refusalBeside(server: KnownServer): string {
@@ -87,9 +104,8 @@ function slotLossesOn(keys: ClusterKeys, name: string, look: ServerLook): readon
   const atRisk = slotsOn(keys, name).filter((slot) => !isHarmless(slot));
   const extras = keys.status?.value?.extras;
   const recoverable = [...(extras?.lost.keys() ?? [])].filter((slot) => lastCopiesOf(keys, slot).length > 0);
-  const missing = [...slotsToKeep(keys.status?.value), ...(extras?.unprotected.keys() ?? []), ...recoverable].filter(
-    (slot) => !usable.has(slot) && !atRisk.some((found) => found.slot === slot),
-  );
+  const needed = [...slotsToKeep(keys.status?.value), ...(extras?.unprotected.keys() ?? []), ...recoverable];
+  const missing = needed.filter((slot) => !usable.has(slot) && !atRisk.some((found) => found.slot === slot));
   const reported = atRisk.slice(0, mostNames).map((found) => {
     const why = found.reason === null ? '' : `: ${sentenceOf(found.reason)}`;
     return `slot ${found.slot} ${fateOf(found)} on ${name}${why}`;

@@ -79,8 +79,7 @@ export function rank(servers: readonly KnownServer[], circumstances: Circumstanc
   const others = servers.filter((server) => !mayRunAsPrimary(server));
   const order = others.filter(isRanked).sort(byMerit(circumstances.sites));
   const unheard = others.filter(isUnheard).sort(byName);
-  const answer = primaries.length === 0 ? withoutPrimary(order) : withPrimaries(primaries, order, circumstances);
-  return { answer, order, unheard };
+  return { answer: answerFor(primaries, order, circumstances), order, unheard };
 }
 
 /** The best standby that runs and can be promoted; null = none. */
@@ -117,18 +116,23 @@ function isUnheard({ end, isMember, isSuperseded, obstacle }: KnownServer): bool
   return isMember && end === null && obstacle !== null && !isSuperseded;
 }
 
-function withPrimaries(
+function answerFor(
   primaries: readonly KnownServer[],
   order: readonly KnownServer[],
   circumstances: Circumstances,
 ): Answer {
-  const [only] = primaries;
-  if (only === undefined || primaries.length > 1) {
-    const server = keptAmong(primaries, circumstances);
-    return { kind: 'decide', server, rivals: primaries.filter((other) => other !== server) };
+  const [primary] = primaries;
+  if (primary === undefined) return withoutPrimary(order);
+  if (primaries.length > 1) {
+    const kept = keptAmong(primaries, circumstances);
+    return { kind: 'decide', server: kept, rivals: primaries.filter((other) => other !== kept) };
   }
-  if (!only.isSuperseded) return { kind: 'keep', server: only };
-  return { kind: 'decide', server: order.find(({ obstacle }) => obstacle === null) ?? null, rivals: [only] };
+  if (primary.isSuperseded) return { kind: 'decide', server: bestUsable(order), rivals: [primary] };
+  return { kind: 'keep', server: primary };
+}
+
+function bestUsable(order: readonly KnownServer[]): KnownServer | null {
+  return order.find(({ obstacle }) => obstacle === null) ?? null;
 }
 
 /**
@@ -152,8 +156,8 @@ export function latestAmong<Server extends Pick<KnownServer, 'timeline'>>(server
 }
 
 function withoutPrimary(order: readonly KnownServer[]): Answer {
-  const server = order.find(({ obstacle }) => obstacle === null);
-  if (server === undefined) return { kind: 'none' };
+  const server = bestUsable(order);
+  if (server === null) return { kind: 'none' };
   // The latest timeline is gone with its primary, and the data that it had left behind is now the best.
   const better = supersededBetterThan(server, order);
   if (better.length > 0) return { kind: 'decide', server: null, rivals: [...better, server] };
@@ -207,6 +211,7 @@ function endsWithinLastRecord({ state, end }: KnownServer, { end: theirs }: Know
   return end.position <= theirs.position && theirs.position - end.position <= trailingZeroBytes;
 }
 
+/** The first rule that distinguishes two servers decides. The preferences of an election break a tie. */
 function byMerit(sites: FavouredSites): (a: KnownServer, b: KnownServer) => number {
   const rules: readonly ((a: KnownServer, b: KnownServer) => number)[] = [
     preferring(({ end }) => end !== null),
@@ -218,9 +223,14 @@ function byMerit(sites: FavouredSites): (a: KnownServer, b: KnownServer) => numb
     // A primary that has stopped with nothing left to send is the first half of a switchover.
     preferring(({ state }) => state === 'running'),
     preferring(({ role }) => role === 'primary'),
-    (a, b) => (isPreferred(a, b, sites) ? -1 : 1),
   ];
-  return (a, b) => rules.reduce((decided, rule) => (decided === 0 ? rule(a, b) : decided), 0);
+  return (a, b) => {
+    for (const rule of rules) {
+      const difference = rule(a, b);
+      if (difference !== 0) return difference;
+    }
+    return isPreferred(a, b, sites) ? -1 : 1;
+  };
 }
 
 function preferring(has: (server: KnownServer) => boolean): (a: KnownServer, b: KnownServer) => number {
