@@ -186,7 +186,7 @@ function withHeard(server: KnownServer, heard: Heard | undefined): KnownServer {
 }
 
 function withAnswer(keys: ClusterKeys, server: KnownServer, answer: AskedServer | undefined): KnownServer {
-  const isReportedStandby = server.hasAgent && server.role === 'standby';
+  const isReportedStandby = server.role === 'standby';
   if (answer?.kind === 'standby') {
     const timeline = server.timeline ?? publishedTimeline(keys) ?? 1;
     const end = { timeline, position: answer.position };
