@@ -139,7 +139,7 @@ function unknownServer(name: string, isMember: boolean): KnownServer {
   };
 }
 
-/** The strongest evidence that any agent has of each server without an agent. */
+/** The strongest evidence that any agent has of each server. It is used for those that have no report of their own. */
 function heardByAgents(keys: ClusterKeys): ReadonlyMap<string, Heard> {
   const heard = new Map<string, Heard>();
   if (!isPrimarySought(keys)) return heard;
@@ -155,9 +155,9 @@ function heardByAgents(keys: ClusterKeys): ReadonlyMap<string, Heard> {
 
 /** A receiver keeps reporting a stream from a dead host. So a stream counts only until its agent has asked the server. */
 function uncheckedStream(keys: ClusterKeys, standby: Member): ReadonlyMap<string, Heard> {
-  const upstream = standby.extras?.upstream ?? null;
-  if (!isStreaming(standby) || hasAgent(keys, upstream)) return new Map();
-  return new Map([[upstream ?? presumedUpstream(keys), 'wal']]);
+  if (!isStreaming(standby)) return new Map();
+  const sender = standby.extras?.upstream ?? presumedUpstream(keys);
+  return new Map([[sender, 'wal']]);
 }
 
 /** A stream from no known member is taken to come from the last leader, unless that has an agent to report on it. */
@@ -166,8 +166,8 @@ function presumedUpstream(keys: ClusterKeys): string {
   return last === null || hasAgent(keys, last) ? unnamedUpstream : last;
 }
 
-function hasAgent(keys: ClusterKeys, name: string | null): boolean {
-  return name !== null && keys.members.get(name)?.session != null;
+function hasAgent(keys: ClusterKeys, name: string): boolean {
+  return keys.members.get(name)?.session != null;
 }
 
 function withHeard(server: KnownServer, heard: Heard | undefined): KnownServer {

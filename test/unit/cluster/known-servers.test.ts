@@ -145,6 +145,7 @@ describe('a stream whose sender has not been asked', () => {
     ['or from another server, if that leader has an agent', { alpha: stopped(), beta: streaming(null) }, {}, [unnamed]],
     ['or if no leader is on record', { beta: streaming(null) }, { leaderHistory: null }, [unnamed]],
     ["does not overrule its sender's agent", { alpha: stopped(), beta: streaming('alpha') }, {}, []],
+    ['counts if the key of its sender is unreadable', { alpha: unreadable, beta: streaming('alpha') }, {}, ['alpha']],
     ['shows nothing once it has ended', { beta: standby() }, {}, []],
   ])('%s', (_rule, members, over, names) => {
     const senders = serversIn(keysOf(members, over)).filter(({ shownBy }) => shownBy === 'stream');
