@@ -90,15 +90,18 @@ function notHandedTo(keys: ClusterKeys, name: string, member: Member, handover: 
   if (isTaggedOut(member.tags)) return { code: 'candidate_nofailover', member: name };
   if (member.extras?.observes === true) return { code: 'candidate_observes', member: name };
   // Without a leader, a server may be stopped until an operator decides. The failover starts it.
-  const isStarted = kind === 'failover' && !hasLeader && config?.pause !== true && member.state === 'stopped';
-  if (member.state !== 'running' && !isStarted) return { code: 'candidate_down', member: name, state: member.state };
+  const failoverStartsServer = kind === 'failover' && !hasLeader && config?.pause !== true;
+  const willRun = member.state === 'running' || (member.state === 'stopped' && failoverStartsServer);
+  if (!willRun) return { code: 'candidate_down', member: name, state: member.state };
   if (kind === 'switchover' && needsSyncStandby(keys, config) && !isSyncStandby(keys, name))
     return { code: 'candidate_not_synchronous', member: name };
   const reported = reportedBy(member);
   const unfit: Reason | null = reported === null ? null : { code: 'candidate_unfit', member: name, cause: reported };
   if (hasLeader && lasting.has(reported?.as ?? null)) return unfit;
+  const unready = unreadySlotsOn(keys, name, member, handover);
+  if (unready !== null) return unready;
   // A lag is no obstacle here: the leader measures it, and sends the rest during its shutdown.
-  return unreadySlotsOn(keys, name, member, handover) ?? (isDue && reported?.as !== 'lags' ? unfit : null);
+  return isDue && reported?.as !== 'lags' ? unfit : null;
 }
 
 /** Whether a switchover is limited to synchronous standbys. */

@@ -55,5 +55,6 @@ export function isPreferred(a: Equal, b: Equal, { asked, home }: FavouredSites):
 /** Above 0 = the first one has newer data. */
 export function compareData(a: WalEnd, b: WalEnd): number {
   if (a.timeline !== b.timeline) return a.timeline - b.timeline;
-  return a.position === b.position ? 0 : a.position > b.position ? 1 : -1;
+  if (a.position > b.position) return 1;
+  return a.position < b.position ? -1 : 0;
 }

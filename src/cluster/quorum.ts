@@ -26,13 +26,15 @@ export function lacksVotes(
   };
   const others = [...new Set(standbys)].filter((name) => name !== candidate);
   const missing = others.filter((name) => !hasVoted(name));
-  const isElected = others.length - missing.length >= quorum || hasVoted(leader);
+  const votes = others.length - missing.length;
+  const isElected = votes >= quorum || hasVoted(leader);
   return isElected ? null : { code: 'quorum_commit', leader, missing };
 }
 
 /** Whether `own` includes all WAL up to `other`; false if that is unknown. */
 function covers(own: WalEnd, other: WalEnd | null | undefined): boolean {
-  return other != null && other.position > 0n && own.position >= other.position && own.timeline >= other.timeline;
+  const isKnown = other != null && other.position > 0n;
+  return isKnown && own.position >= other.position && own.timeline >= other.timeline;
 }
 
 /** Whether a voter's position supports a candidate. Replaced data says nothing about the commits that the voter acknowledged. */
@@ -67,9 +69,12 @@ export function lacksExpectedVotes(keys: ClusterKeys, candidate: string): Reason
   const silent = silentStandbysIn(keys);
   return lacksVotes(keys, configIn(keys), candidate, (voter, name) => {
     const end = walEndInRace(voter);
-    if (leader === null && own?.isProvisional === false && end !== null) return supportsCandidate(keys, name, end, own);
-    const canVote = (voter.extras === null || voter.extras.knowsQuorum === true) && knownReplaced(keys, name) === null;
-    return canVote && name !== leader && voter.state === 'running' && !silent.has(name);
+    const areBidsFinal = leader === null && own?.isProvisional === false && end !== null;
+    if (areBidsFinal) return supportsCandidate(keys, name, end, own);
+    const knowsQuorum = voter.extras === null || voter.extras.knowsQuorum === true;
+    const hasListedData = knownReplaced(keys, name) === null;
+    const isLiveStandby = name !== leader && voter.state === 'running' && !silent.has(name);
+    return knowsQuorum && hasListedData && isLiveStandby;
   });
 }
 

@@ -29,9 +29,8 @@ export function planPrimaryAcquires(view: View): readonly Intent[] {
 /** Why a primary that runs without the lock must not go on as the leader; null = it may. */
 export function cannotLeadOn(view: View): Reason | null {
   const { deposed } = view.memory.lead;
-  if (!isLeftUnfenced(view) && deposed !== null && (deposed.why === 'lease' || deposed.why === 'session')) {
-    return { code: 'lease_over_stop_first' };
-  }
+  const hasLostLease = deposed?.why === 'lease' || deposed?.why === 'session';
+  if (hasLostLease && !isLeftUnfenced(view)) return { code: 'lease_over_stop_first' };
   const refusal =
     refusalOf(view) ?? ledElsewhere(view) ?? boundBecause(view) ?? unlistedBecause(view) ?? replacedDataBecause(view);
   if (refusal !== null) return refusal;

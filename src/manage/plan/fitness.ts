@@ -55,7 +55,7 @@ export function unfitBecause(view: View): Reason | null {
   if (look.role === 'primary' || mayWrite(view)) return { code: 'not_known_standby' };
   // While nobody leads, this may be the only data left, and the operator decides. While somebody leads, promoting it would undo
   // that leader's writes.
-  const isLast = view.memory.lead.vacant !== null && isManualFailover(view);
+  const acceptsStrayWal = view.memory.lead.vacant !== null && isManualFailover(view);
   // Only the first reason is published. Those that an operator's failover does not overrule come first (`cluster/rescue.ts`).
   const why =
     refusalOf(view) ??
@@ -65,7 +65,7 @@ export function unfitBecause(view: View): Reason | null {
     unguarded(view) ??
     failedPromotion(view) ??
     withoutRoom(view, look) ??
-    (isLast ? null : (conflictOfStandby(view) ?? unprovenWalBecause(view))) ??
+    (acceptsStrayWal ? null : (conflictOfStandby(view) ?? unprovenWalBecause(view))) ??
     unlistedBecause(view) ??
     notTakenOverBecause(view);
   return why ?? handedOver(view) ?? behind(view, look) ?? paused(view);
@@ -148,11 +148,12 @@ function unguarded({ reported }: View): Reason | null {
 
 /** During a pause only the candidate may lead, or the former leader if that handover failed. */
 function paused(view: View): Reason | null {
-  const isNamed =
-    requestedCandidate(view) === view.self.name ||
-    view.memory.lead.unfinishedHandover !== null ||
-    (dueRequest(view)?.leader === view.self.name && view.memory.lead.deposed?.why === 'released');
-  return isPaused(view) && !isNamed ? { code: 'paused' } : null;
+  if (!isPaused(view)) return null;
+  const { unfinishedHandover, deposed } = view.memory.lead;
+  const isCandidate = requestedCandidate(view) === view.self.name;
+  const hasReleasedOnRequest = dueRequest(view)?.leader === view.self.name && deposed?.why === 'released';
+  const isHandingOver = unfinishedHandover !== null || hasReleasedOnRequest;
+  return isCandidate || isHandingOver ? null : { code: 'paused' };
 }
 
 /** Why its last promotion keeps this member from leading; null = none failed, or the others have had their turn since. */
@@ -173,9 +174,8 @@ export function behindOffer(view: View): Reason | null {
 function handedOver(view: View): Reason | null {
   const { vacant } = view.memory.lead;
   const isFresh = vacant !== null && view.nowMs - vacant.sinceMs < requestedForMs;
-  return isFresh && dueRequest(view)?.leader === view.self.name && !haveAllDeclined(view)
-    ? { code: 'has_handed_over' }
-    : null;
+  const wasAskedToHandOver = dueRequest(view)?.leader === view.self.name;
+  return isFresh && wasAskedToHandOver && !haveAllDeclined(view) ? { code: 'has_handed_over' } : null;
 }
 
 /** What the cluster would lose if this member led: WAL, or slots. */
@@ -230,12 +230,9 @@ export function lacksBecause(view: View, look: ServerLook): Reason | null {
 /** Whether this data has WAL that a later leader did not build on. Leading with it would undo that leader's writes. */
 function superseded(consul: ConsulView, timeline: number, position: Lsn): Reason | null {
   const { keys } = consul;
-  const ends = [
-    endOfTimeline(keys?.history?.value ?? [], timeline),
-    ...(keys?.terms?.value ?? []).map((term) =>
-      term.timeline !== null && term.timeline > timeline ? term.from : null,
-    ),
-  ];
+  const terms = keys?.terms?.value ?? [];
+  const laterTerms = terms.filter((term) => term.timeline !== null && term.timeline > timeline);
+  const ends = [endOfTimeline(keys?.history?.value ?? [], timeline), ...laterTerms.map(({ from }) => from)];
   const end = ends.find((lsn) => lsn !== null && position > lsn) ?? null;
   return end === null ? null : { code: 'superseded_wal', timeline, end };
 }
@@ -245,7 +242,8 @@ function superseded(consul: ConsulView, timeline: number, position: Lsn): Reason
  * could not report what consumers lose, which an operator may accept and which does not apply to the last leader.
  */
 export function unfitByFormat(view: View): Reason | null {
-  const isAccepted = isManualFailover(view) || view.consul.keys?.terms?.value?.at(-1)?.leader === view.self.name;
+  const wasLastLeader = view.consul.keys?.terms?.value?.at(-1)?.leader === view.self.name;
+  const isAccepted = isManualFailover(view) || wasLastLeader;
   return (
     newerBecause(view, ['terms', 'term', 'walSkip']) ??
     (isAccepted ? null : newerBecause(view, ['status', 'slotHistory', 'ledger', 'scope']))

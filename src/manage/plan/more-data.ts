@@ -17,26 +17,28 @@ export function hasStreamed({ memory, local }: View): boolean {
  * they get much longer than a turn (L3).
  */
 export function mayHaveMoreData(view: View, own: Bid): readonly string[] {
-  const { keys } = view.consul;
-  const isSynchronous = synchronyIn(keys, configOf(view)).kind !== 'off';
-  const hasMore = (member: Member): boolean => {
-    const { extras, state } = member;
-    if (extras === null || extras.observes === true || isTaggedOut(member.tags)) return false;
-    const bid = extras.bid !== null && extras.bid.after >= own.after ? extras.bid : null;
-    // A member that has yet to read of the resume is about to become eligible.
-    const isResuming = bid?.unfitCode === 'paused' && !isPaused(view);
-    if (bid !== null && (isResuming || (bid.unfit === null && !bid.isProvisional))) return compareData(bid, own) > 0;
-    // An eligible member has every acknowledged commit, so a guess does not justify the wait.
-    if (isSynchronous) return false;
-    const isStarting = state === 'starting' || state === 'restarting';
-    if (!isStarting && (member.role !== 'replica' || (bid ?? extras.candidacy)?.unfit !== null)) return false;
-    const published = { timeline: member.timeline ?? own.timeline, position: member.xlogLocation ?? 0n };
-    return !hasStreamed(view) || compareData(bid?.unfit === null ? bid : { ...own, ...published }, own) > 0;
-  };
-  return [...(keys?.members ?? [])]
-    .filter(
-      ([name, { session, value }]) => name !== view.self.name && session !== null && value !== null && hasMore(value),
-    )
+  return [...(view.consul.keys?.members ?? [])]
+    .filter(([name, { session }]) => name !== view.self.name && session !== null)
+    .filter(([, { value }]) => value !== null && mayHaveMore(view, value, own))
     .map(([name]) => name)
     .sort();
+}
+
+function mayHaveMore(view: View, member: Member, own: Bid): boolean {
+  const { extras, state } = member;
+  if (extras === null || extras.observes === true || isTaggedOut(member.tags)) return false;
+  const bid = extras.bid !== null && extras.bid.after >= own.after ? extras.bid : null;
+  // A member that has yet to read of the resume is about to become eligible.
+  const isResuming = bid?.unfitCode === 'paused' && !isPaused(view);
+  const hasEligibleBid = bid?.unfit === null;
+  const hasFinalBid = hasEligibleBid && !bid.isProvisional;
+  if (isResuming || hasFinalBid) return compareData(bid, own) > 0;
+  // An eligible member has every acknowledged commit, so a guess does not justify the wait.
+  if (synchronyIn(view.consul.keys, configOf(view)).kind !== 'off') return false;
+  const isStarting = state === 'starting' || state === 'restarting';
+  const isEligibleStandby = member.role === 'replica' && (bid ?? extras.candidacy)?.unfit === null;
+  if (!isStarting && !isEligibleStandby) return false;
+  if (!hasStreamed(view)) return true;
+  const inMemberKey = { timeline: member.timeline ?? own.timeline, position: member.xlogLocation ?? 0n };
+  return compareData(hasEligibleBid ? bid : inMemberKey, own) > 0;
 }

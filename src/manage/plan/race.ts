@@ -43,7 +43,8 @@ export function ownBid(view: View): Bid | null {
 
 /** The keys have no clock, so only the candidate can tell that its takeover is overdue. */
 function delayOf(view: View, own: Bid | null): Pick<Bid, 'waits'> {
-  if (own?.unfit !== null || view.nowMs - (view.memory.lead.vacant?.sinceMs ?? view.nowMs) < electionMs) return {};
+  const vacantMs = view.nowMs - (view.memory.lead.vacant?.sinceMs ?? view.nowMs);
+  if (own?.unfit !== null || vacantMs < electionMs) return {};
   const why = withholdsBid(view) ?? waitsBecause(view, own);
   const other = view.failures.get('acquire_leader')?.message ?? 'Consul has not granted the leader key yet';
   return { waits: redact(why === null ? other : sentenceOf(why)) };
@@ -95,9 +96,9 @@ export function needsFinalLook(view: View): boolean {
 /** A restarted standby shows how much WAL it has only by replaying it. That may never end, so the wait is limited. */
 function isCatchingUp(view: View, vacantSinceMs: number): boolean {
   const look = freshLook(view.local);
-  return (
-    look?.replaysOwnWal === true && !look.replayPaused && view.nowMs - vacantSinceMs < 2 * timesOf(view).ttl * 1_000
-  );
+  const isReplaying = look?.replaysOwnWal === true && !look.replayPaused;
+  const limitMs = 2 * timesOf(view).ttl * 1_000;
+  return isReplaying && view.nowMs - vacantSinceMs < limitMs;
 }
 
 /** Takes the vacant leader key when it is this standby's turn (L3). */
@@ -129,21 +130,30 @@ export function awaitsFormerLeader(view: View): Reason | null {
   if (leader === null || leader === view.self.name) return null;
   const bid = otherMembers(view, vacant?.after ?? 0).get(leader) ?? null;
   // The former leader's server may have to start first.
-  if (bid !== null && bid.unfit === null && !bid.isProvisional) return null;
+  if (isFinalAndEligible(bid)) return null;
   const own = dataBid(view);
   const hasMissed = own !== null && missedShutdown(view, own);
-  const isSynchronous = synchronyIn(keys, configOf(view)).kind !== 'off';
-  if (!hasMissed && (hasStreamed(view) || isSynchronous || requestedCandidate(view) === view.self.name)) return null;
-  if (!hasMissed && own !== null && isAwaitedByWorse(view, own)) return null;
+  if (!hasMissed && !shouldAwaitLastCommits(view, own)) return null;
   const isEarly = view.nowMs - (vacant?.openSinceMs ?? view.nowMs) < timesOf(view).ttl * 1_000;
   return isEarly ? { code: hasMissed ? 'shutdown_missed' : 'former_awaited', leader } : null;
 }
 
+function isFinalAndEligible(bid: Bid | null): bid is Bid {
+  return bid?.unfit === null && !bid.isProvisional;
+}
+
+/** Whether this standby may have been down while the leader wrote, and waiting for that leader can prevent a loss. */
+function shouldAwaitLastCommits(view: View, own: Bid | null): boolean {
+  if (hasStreamed(view)) return false;
+  if (synchronyIn(view.consul.keys, configOf(view)).kind !== 'off') return false;
+  if (requestedCandidate(view) === view.self.name) return false;
+  return own === null || !hasWorseStoppedWaiting(view, own);
+}
+
 /** Whether a worse candidate has stopped waiting for the former leader. Waiting any longer would only let it win. */
-function isAwaitedByWorse(view: View, own: Bid): boolean {
+function hasWorseStoppedWaiting(view: View, own: Bid): boolean {
   return [...otherMembers(view, own.after)].some(
-    ([member, bid]) =>
-      bid?.unfit === null && !bid.isProvisional && bid.awaitsFormer === false && !goesFirst(view, member, bid, own),
+    ([member, bid]) => isFinalAndEligible(bid) && bid.awaitsFormer === false && !goesFirst(view, member, bid, own),
   );
 }
 
@@ -160,24 +170,47 @@ function goesFirst({ consul, self }: View, member: string, bid: Bid, own: Bid): 
 
 /** Why this member must wait for other candidates. Turns are counted from the moment when it could take the key itself. */
 function othersTurn(view: View, own: Bid): Reason | null {
-  const { name } = view.self;
+  if (requestedCandidate(view) === view.self.name && !missedShutdown(view, own)) return null;
   const { vacant } = view.memory.lead;
   const openMs = view.nowMs - (vacant?.openSinceMs ?? view.nowMs);
-  const sinceMs = Math.min(openMs, Math.max(0, view.nowMs - (vacant?.readySinceMs ?? -Infinity)));
+  const readyMs = Math.max(0, view.nowMs - (vacant?.readySinceMs ?? -Infinity));
+  const waitedMs = Math.min(openMs, readyMs);
+  return (
+    awaitsRequestedCandidate(view, own, openMs) ??
+    awaitsBids(view, own, waitedMs) ??
+    awaitsMoreData(view, own, waitedMs) ??
+    awaitsBetterCandidates(view, own, waitedMs)
+  );
+}
+
+/** The member that an operator has named goes first, unless it is gone or its bid shows that it will not take over. */
+function awaitsRequestedCandidate(view: View, own: Bid, openMs: number): Reason | null {
   const candidate = requestedCandidate(view);
-  if (candidate === name && !missedShutdown(view, own)) return null;
-  const others = otherMembers(view, own.after);
-  const named = others.get(candidate ?? '');
-  const mayTakeOver = named === null || (named?.unfit === null && !missedShutdown(view, named));
-  if (candidate !== null && mayTakeOver && openMs < requestedForMs) {
-    return { code: 'candidate_asked', member: candidate };
-  }
-  const missing = [...others].filter(([, bid]) => bid?.isProvisional !== false).map(([member]) => member);
-  const awaited = missing.filter((member) => sinceMs < (isPatroni(view.consul, member) ? patroniMs : bidsMs));
-  if (awaited.length > 0) return { code: 'bids_awaited', members: awaited.sort() };
-  const ahead = sinceMs < keyDelayMs(view) + timesOf(view).ttl * 1_000 ? mayHaveMoreData(view, own) : [];
-  if (ahead.length > 0) return { code: 'others_first', members: ahead };
-  const before = [...others]
+  if (candidate === null || openMs >= requestedForMs) return null;
+  const bid = otherMembers(view, own.after).get(candidate);
+  if (bid === undefined) return null;
+  const hasDeclined = bid !== null && (bid.unfit !== null || missedShutdown(view, bid));
+  return hasDeclined ? null : { code: 'candidate_asked', member: candidate };
+}
+
+/** A provisional bid counts as missing (L3.9). */
+function awaitsBids(view: View, own: Bid, waitedMs: number): Reason | null {
+  const awaited = [...otherMembers(view, own.after)]
+    .filter(([, bid]) => bid?.isProvisional !== false)
+    .map(([member]) => member)
+    .filter((member) => waitedMs < (isPatroni(view.consul, member) ? patroniMs : bidsMs));
+  return awaited.length === 0 ? null : { code: 'bids_awaited', members: awaited.sort() };
+}
+
+function awaitsMoreData(view: View, own: Bid, waitedMs: number): Reason | null {
+  if (waitedMs >= keyDelayMs(view) + timesOf(view).ttl * 1_000) return null;
+  const ahead = mayHaveMoreData(view, own);
+  return ahead.length === 0 ? null : { code: 'others_first', members: ahead };
+}
+
+/** Each candidate that ranks higher gets a turn. A standby with slots that are not ready may wait longer (L4). */
+function awaitsBetterCandidates(view: View, own: Bid, waitedMs: number): Reason | null {
+  const before = [...otherMembers(view, own.after)]
     .filter(([member, bid]) => bid?.unfit === null && goesFirst(view, member, bid, own))
     .map(([member]) => member);
   const turnsMs = before.length === 0 ? 0 : keyDelayMs(view) + bidsMs + before.length * turnMs;
@@ -186,7 +219,7 @@ function othersTurn(view: View, own: Bid): Reason | null {
     ? keyDelayMs(view) + timesOf(view).loopWait * 1_000 + patroniMs
     : 0;
   const waitMs = Math.max(turnsMs, patroniTurnMs) + (isWorseThanWanted(view, own) ? guardMs : 0);
-  if (sinceMs >= waitMs) return null;
+  if (waitedMs >= waitMs) return null;
   return before.length === 0
     ? { code: 'better_awaited', unready: own.unreadySlots }
     : { code: 'others_first', members: before.sort() };
@@ -226,14 +259,14 @@ function otherMembers(view: View, after: number): ReadonlyMap<string, Bid | null
  * its timeline; then the position decides.
  */
 function bidOfPatroni(local: LocalView, { state, role, tags, xlogLocation, timeline }: Member, after: number): Bid {
-  const unfit = state === 'running' && role === 'replica' && !tags.nofailover ? null : 'it is not eligible';
+  const isEligible = state === 'running' && role === 'replica' && !tags.nofailover;
   return {
     after,
     position: xlogLocation ?? 0n,
-    isProvisional: unfit === null,
+    isProvisional: isEligible,
     timeline: timeline ?? freshLook(local)?.timeline ?? 1,
     unreadySlots: 0,
     priority: tags.failoverPriority,
-    unfit,
+    unfit: isEligible ? null : 'it is not eligible',
   };
 }

@@ -64,7 +64,8 @@ export function isNamesakeOfHolder(view: View): boolean {
   const { lease, lastLeader, deposed } = view.memory.lead;
   if (holderOf(lease.seen) !== view.self.name) return false;
   const term = lease.seen.kind === 'extended' ? lease.seen.terms.term : (lastLeader?.term ?? 0);
-  return (deposed?.term ?? -1) < term && !wasPrimarySince(view, term);
+  const hasLedInTerm = deposed !== null && deposed.term >= term;
+  return !hasLedInTerm && !wasPrimarySince(view, term);
 }
 
 function formerOf({ memory, consul }: View): string | null {
@@ -80,51 +81,85 @@ function unrecordedPrimary(view: View): string | null {
 }
 
 function lastLeaderLives(view: View): Reason | null {
-  const { vacant } = view.memory.lead;
-  const pausedUntilMs = vacant?.pausedUntilMs ?? null;
   const patroni = primaryOfPatroni(view);
   if (patroni !== null) return { code: 'patroni_is_primary', member: patroni };
   const former = formerOf(view) ?? unrecordedPrimary(view);
   if (former === null || former === view.self.name) return null;
   const key = view.consul.keys?.members.get(former);
   // An unreadable key whose session is alive may belong to a running agent.
-  if (key?.session != null && key.value?.extras !== null)
-    return hasBidSinceVacant(view, former) ? null : { code: 'former_may_write', leader: former };
+  const mayHaveAgent = key?.session != null && key.value?.extras !== null;
+  if (mayHaveAgent) return hasBidSinceVacant(view, former) ? null : { code: 'former_may_write', leader: former };
+  return (
+    leaseUnknownToConsul(view, former) ??
+    boundByEarlierRun(view) ??
+    heldByPause(view, former) ??
+    formerServerMayWrite(view, former)
+  );
+}
+
+/** After Consul was restored or replaced, a missing member key does not show that the former leader's lease has ended. */
+function leaseUnknownToConsul(view: View, former: string): Reason | null {
   const { restored } = view.memory;
   // The former leader's member key and session may be missing because the snapshot is older than they are.
   if (restored !== null && view.nowMs - restored.atMs < usualLeaseMs(view))
     return { code: 'former_may_write_restored', leader: former };
   // A new Consul has no lock delay for the lease that the lost one granted.
   const { lastRecord } = view.memory.lead;
-  if (lastRecord !== null && !hasLeaderRecord(view) && view.nowMs - lastRecord.untilMs < usualLeaseMs(view))
-    return { code: 'former_lease_lasts', leader: former };
-  const bound = boundByEarlierRun(view);
-  if (bound !== null) return bound;
-  const isHeldByPause = isPaused(view) && dueRequest(view)?.force !== true;
-  if (isHeldByPause) return { code: 'former_may_write_paused', leader: former };
-  // During a pause, or if its Patroni is dead, nothing stops the former leader when its lease ends. It may accept writes for any
-  // time. In synchronous mode it acknowledges none of them once its standbys have left it. With quorum commit, a standby
-  // that has voted could still acknowledge them.
+  if (lastRecord === null || hasLeaderRecord(view)) return null;
+  return view.nowMs - lastRecord.untilMs < usualLeaseMs(view) ? { code: 'former_lease_lasts', leader: former } : null;
+}
+
+function heldByPause(view: View, former: string): Reason | null {
+  const isHeld = isPaused(view) && dueRequest(view)?.force !== true;
+  return isHeld ? { code: 'former_may_write_paused', leader: former } : null;
+}
+
+/** What shows that the server of a former leader without an agent may still accept writes: its stream, a pause, or its answer. */
+function formerServerMayWrite(view: View, former: string): Reason | null {
   const isPatroni = wasPatroni(view);
-  const isUnstopped = pausedUntilMs !== null || unfencedLeader(view) !== null || isPatroni;
-  const isUnending =
-    isUnstopped && (configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum');
-  const isPrimary = view.nowMs - (vacant?.formerPrimaryAtMs ?? -Infinity) < answerCountsMs;
-  const isAwaited = isPrimary && (!isUnstopped || (isUnending && !isForced(view)));
-  const answered: Reason | null = isAwaited ? { code: 'former_is_primary', leader: former } : null;
   // A receiver keeps reporting a stream from a dead host.
-  if (isEvicted(view) && !isPatroni) return answered;
-  // The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as the
-  // former leader.
-  const isStreaming =
-    freshLook(view.local)?.receiver?.status === 'streaming' && (ownUpstream(view) ?? former) === former;
+  if (isEvicted(view) && !isPatroni) return answersAsPrimary(view, former);
+  const { vacant } = view.memory.lead;
   // Only a forced failover gets here in a pause, and there is no resume to wait for then.
-  const resumedAtMs = isPaused(view) ? null : pausedUntilMs;
-  const fromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);
-  const isEarly = view.nowMs - fromMs < usualLeaseMs(view);
-  if (isStreaming && isUnending && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
-  if (isStreaming && (isEarly || isUnending)) return { code: 'former_streams', leader: former };
-  return isEarly && resumedAtMs !== null ? { code: 'former_may_miss_resume', leader: former } : answered;
+  const resumedAtMs = isPaused(view) ? null : (vacant?.pausedUntilMs ?? null);
+  const leaseFromMs = Math.max(vacant?.sinceMs ?? view.nowMs, resumedAtMs ?? -Infinity);
+  const isWithinLease = view.nowMs - leaseFromMs < usualLeaseMs(view);
+  if (streamsFrom(view, former)) {
+    const isUnlimited = mayCommitAfterLease(view);
+    if (isUnlimited && isPatroni) return { code: 'former_streams_without_patroni', leader: former };
+    if (isUnlimited || isWithinLease) return { code: 'former_streams', leader: former };
+  }
+  if (isWithinLease && resumedAtMs !== null) return { code: 'former_may_miss_resume', leader: former };
+  return answersAsPrimary(view, former);
+}
+
+/** The former leader's member key is gone with its session. So this standby's upstream may be unknown, and then counts as that leader. */
+function streamsFrom(view: View, former: string): boolean {
+  return freshLook(view.local)?.receiver?.status === 'streaming' && (ownUpstream(view) ?? former) === former;
+}
+
+/** During a pause, or if its Patroni is dead, nothing stops the former leader's server when its lease ends. */
+function mayOutliveLease(view: View): boolean {
+  const wasPaused = view.memory.lead.vacant?.pausedUntilMs != null;
+  return wasPaused || unfencedLeader(view) !== null || wasPatroni(view);
+}
+
+/**
+ * Whether such a server may acknowledge commits for any time. In synchronous mode it acknowledges none once its standbys have left
+ * it. With quorum commit, a standby that has voted could still acknowledge them.
+ */
+function mayCommitAfterLease(view: View): boolean {
+  if (!mayOutliveLease(view)) return false;
+  return configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum';
+}
+
+/** L8.12. An operator can overrule the answer only of a server that its lease was not going to stop. */
+function answersAsPrimary(view: View, former: string): Reason | null {
+  const answeredAtMs = view.memory.lead.vacant?.formerPrimaryAtMs ?? -Infinity;
+  if (view.nowMs - answeredAtMs >= answerCountsMs) return null;
+  const reason: Reason = { code: 'former_is_primary', leader: former };
+  if (!mayOutliveLease(view)) return reason;
+  return mayCommitAfterLease(view) && !isForced(view) ? reason : null;
 }
 
 export interface FormerServer {
@@ -148,8 +183,8 @@ export function formerServerToAsk(view: View): FormerServer | null {
 
 /** An agent that started during the vacancy has seen no leader. The key `status` shows which program wrote it last. */
 function wasPatroni(view: View): boolean {
-  const isPatronis = view.consul.keys?.status?.value?.extras === null && standbyClusterOf(view) === null;
-  return view.memory.lead.lastLeader?.isPatroni ?? isPatronis;
+  const isStatusOfPatroni = view.consul.keys?.status?.value?.extras === null && standbyClusterOf(view) === null;
+  return view.memory.lead.lastLeader?.isPatroni ?? isStatusOfPatroni;
 }
 
 /** A Patroni that is alive and has lost the key takes it again in its next loop. Otherwise it stops its server and reports that. */
