@@ -44,9 +44,9 @@ type Equal = Pick<Rival, 'name' | 'site'> & { readonly bid: Pick<Bid, 'priority'
 export function isPreferred(a: Equal, b: Equal, { asked, home }: FavouredSites): boolean {
   const isCurrent = a.bid.replay === undefined;
   if (isCurrent !== (b.bid.replay === undefined)) return isCurrent;
-  const isAsked = asked !== null && a.site === asked;
+  const isAsked = a.site === asked;
   if (asked !== null && isAsked !== (b.site === asked)) return isAsked;
-  const isHome = home !== null && a.site === home;
+  const isHome = a.site === home;
   if (home !== null && isHome !== (b.site === home)) return isHome;
   if (a.bid.priority !== b.bid.priority) return a.bid.priority > b.bid.priority;
   return a.name < b.name;

@@ -8,8 +8,7 @@ import type { View } from '../../turn/view.ts';
 
 /** Whether this run of the server has streamed. If not, it may lack any amount of WAL. */
 export function hasStreamed({ memory, local }: View): boolean {
-  const { streamedRun } = memory.lead;
-  return streamedRun !== null && streamedRun === freshLook(local)?.startedAtWallMs;
+  return memory.lead.streamedRun === freshLook(local)?.startedAtWallMs;
 }
 
 /**
