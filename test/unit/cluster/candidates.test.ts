@@ -70,7 +70,7 @@ describe('an election', () => {
     ['ha: observe', withExtras({ observes: true }), true],
     ['a missing watchdog', reporting('watchdog_required'), true],
     ['not being synchronous', reporting('not_synchronous'), false],
-  ])('whether %s excludes even the synchronous standby', (_title, member, isExcluded) => {
+  ])('excludes even the synchronous standby only for a lasting obstacle: %s', (_title, member, isExcluded) => {
     expect(isNeverElected(aMember('beta', member))).toBe(isExcluded);
   });
 });

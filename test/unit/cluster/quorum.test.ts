@@ -66,7 +66,7 @@ describe('a voter', () => {
     ['a later timeline', { timeline: 3, position: 0x4000n }, false],
     ['an unknown position', { timeline: 1, position: 0n }, false],
     ['no report', null, false],
-  ])('with %s: %o supports the candidate: %s', (_title, end, supports) => {
+  ])('supports a candidate only if it is known not to be ahead: %s', (_title, end, supports) => {
     expect(supportsCandidate(keysOf([voter('gamma')]), 'gamma', end, candidate)).toBe(supports);
   });
 

@@ -52,7 +52,7 @@ describe('a primary without the leader key', () => {
     ['session', 'lease_over_stop_first'],
     ['key', undefined],
     ['released', undefined],
-  ] as const)('whose term ended by "%s": %s', (why, code) => {
+  ] as const)('must stop first only if it has lost its lease or session: %s', (why, code) => {
     expect(cannotLeadOn(alpha({ lead: { deposed: { term, why } } }))?.code).toBe(code);
   });
 

@@ -201,7 +201,7 @@ describe('L4: the slots of a standby', () => {
       1,
       ['orders'],
     ],
-  ])('%s', (_title, view, unready, missing) => {
+  ])('count in its bid unless ready, and as missing unless usable: %s', (_title, view, unready, missing) => {
     expect(unreadySlots(view)).toBe(unready);
     expect([...missingSlots(view)]).toEqual(missing);
   });
@@ -246,6 +246,11 @@ describe('L2.2: the lag', () => {
 
   test('cannot be judged without the configuration', () => {
     expect(lacks(beta({}, { view: { config: null } }))?.code).toBe('no_config');
+  });
+
+  test('does not make a streaming standby eligible before the keys are read', () => {
+    const view = managed('beta');
+    expect(lacks({ ...view, consul: { contact: { kind: 'never' }, keys: null } })?.code).toBe('sync_unreadable');
   });
 
   test('may be unknown only in synchronous mode', () => {

@@ -23,6 +23,7 @@ function isAwaited(key: Key<Member>, view: View = beta, name = 'gamma'): boolean
 test('a stream counts only for the present run of the server', () => {
   expect(hasStreamed(beta)).toBe(true);
   expect(hasStreamed(restarted)).toBe(false);
+  expect(hasStreamed({ ...restarted, local: { ...restarted.local, look: null } })).toBe(false);
   expect(hasStreamed(withLead(beta, { streamedRun: 1 }))).toBe(false);
 });
 

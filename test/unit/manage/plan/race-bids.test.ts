@@ -55,7 +55,7 @@ describe('L3.8: a bid is final', () => {
     ['a poll before the end of the stream', beta(500, lookedAgo(101)), false],
     ['a poll at the start of the vacancy', beta(50, lookedAgo(50)), true],
     ['a poll before the vacancy', beta(50, lookedAgo(51)), false],
-  ])('%s', (_title, view, isFinal) => {
+  ])('only if the last poll began after both the stream and the term ended: %s', (_title, view, isFinal) => {
     expect(ownBid(view)?.isProvisional).toBe(!isFinal);
     expect(needsFinalLook(view)).toBe(!isFinal);
   });

@@ -166,7 +166,9 @@ describe('L10: an unfenced former leader', () => {
     ['a plain failover in a pause', [manualFailover, paused], false],
     ['a forced switchover', [{ keys: { failover: aRequest({ force: true }) } }], false],
     ['no request', [], false],
-  ])('is overruled or not: %s', (_title, changes, isOverruled) => expect(isForced(beta(...changes))).toBe(isOverruled));
+  ])('is overruled only by a failover that is forced or follows the resume: %s', (_title, changes, isOverruled) =>
+    expect(isForced(beta(...changes))).toBe(isOverruled),
+  );
 });
 
 describe('L16: an extended lease', () => {
@@ -219,9 +221,12 @@ describe('L16: an extended lease', () => {
     ['of a later term', [extended('beta', 40), deposedIn(term), wroteIn(term)], true],
     ['that is unreadable, after this agent has led last', [uncertainLease('beta'), deposedIn(term)], false],
     ['that is unreadable, after a later term', [uncertainLease('beta'), deposedIn(term - 1)], true],
-  ])('belongs to a namesake or not: one %s', (_title, changes, isNamesake) => {
-    expect(isNamesakeOfHolder(beta(...changes))).toBe(isNamesake);
-  });
+  ])(
+    'belongs to a namesake only if neither this agent nor this data held it: one %s',
+    (_title, changes, isNamesake) => {
+      expect(isNamesakeOfHolder(beta(...changes))).toBe(isNamesake);
+    },
+  );
 });
 
 describe('a former leader without a member key', () => {

@@ -101,7 +101,7 @@ describe('L2.3: a standby in a Consul without such a record', () => {
     expect(withData({ recordedLed: alone }, { look, keys })).toEqual(needsOperator);
   });
 
-  test('is the only case: the rule skips primaries, stopped servers and a Consul with a record', () => {
+  test('is the only member that this rule holds back', () => {
     expect(withData({}, { look: { role: 'primary' } })).toBeNull();
     expect(withData({}, { local: down(null) })).toBeNull();
     expect(withData({}, { keys: vacantKeys() })).toBeNull();
