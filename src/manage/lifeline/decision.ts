@@ -60,7 +60,8 @@ const wait: Step = { kind: 'wait' };
 function whenFenced(now: Situation, deadlineMs: number): Step {
   if (now.server === 'primary') return { kind: 'fence', why: 'a server was started after its lease had expired' };
   const overMs = now.nowMs - deadlineMs;
-  const isOver = overMs >= afterglowMs && (now.areKeysReturned || overMs >= timeoutMs);
+  const isDoneWithKeys = now.areKeysReturned || overMs >= timeoutMs;
+  const isOver = overMs >= afterglowMs && isDoneWithKeys;
   if (now.agentGoneAtMs !== null) return isOver || now.isDataRemoved ? { kind: 'end', why: null } : wait;
   return now.isFromFormerLifeline && isOver ? { kind: 'drop' } : wait;
 }

@@ -53,14 +53,15 @@ export function planLease(view: View): readonly Intent[] {
   const own = ownLease(view);
   const terms = wantedTerms(view, keys, term);
   const over = keys.lease?.modifyIndex ?? 0;
-  if (own.kind === 'extended' && own.index === over && equal(own.terms, terms)) return [];
+  const areTermsCurrent = own.kind === 'extended' && own.index === over && equal(own.terms, terms);
+  if (areTermsCurrent) return [];
   const unfenced = wantedUnfenced(view);
   const isBasic = own.kind === 'basic' && keys.lease?.value?.state !== 'extended';
   if (isBasic && terms === null && isUnfencedCurrent(view, unfenced)) return [];
   // A change to the basic lease would shorten a lease that is already in use. A failsafe agreement binds only the present witnesses.
-  const isCalm =
-    view.nowMs - session.renewedAtMs < usualLeaseMs(view) / 2 && view.memory.lead.failsafe.agreement === null;
-  if (own.kind !== 'changing' && !isCalm) return [];
+  const isJustRenewed = view.nowMs - session.renewedAtMs < usualLeaseMs(view) / 2;
+  const mayBeginChange = isJustRenewed && view.memory.lead.failsafe.agreement === null;
+  if (own.kind !== 'changing' && !mayBeginChange) return [];
   const basic = { state: 'basic' as const, over, ...(unfenced === null ? {} : { unfenced }) };
   const record = terms === null ? basic : { state: 'extended' as const, over, terms };
   return [act({ kind: 'publish_lease', session: session.id, term, record })];
@@ -70,16 +71,17 @@ export function planLease(view: View): readonly Intent[] {
 export function planEviction(view: View): readonly Intent[] {
   const { keys } = view.consul;
   const { seen } = view.memory.lead.lease;
-  if (keys?.lease == null || keys.beat === null || seen.kind !== 'extended' || !seen.hasConsented) return [];
+  const hasConsented = seen.kind === 'extended' && seen.hasConsented;
+  if (!hasConsented || isPaused(view)) return [];
+  if (keys?.lease == null || keys.beat === null) return [];
   const terms = evictableIn(keys);
-  const consents = terms === null ? null : consentsIn(keys, terms);
-  if (terms === null || consents === null || isPaused(view)) return [];
-  const versions = {
-    index: keys.lease.modifyIndex,
-    beat: keys.beat.modifyIndex,
-    config: keys.config?.modifyIndex ?? 0,
-  };
-  return [act({ kind: 'evict_leader', terms, ...versions, consents })];
+  if (terms === null) return [];
+  const consents = consentsIn(keys, terms);
+  if (consents === null) return [];
+  const index = keys.lease.modifyIndex;
+  const beat = keys.beat.modifyIndex;
+  const config = keys.config?.modifyIndex ?? 0;
+  return [act({ kind: 'evict_leader', terms, index, beat, config, consents })];
 }
 
 /** Null = the basic lease applies: nothing is fenced during a pause, and other programs would not honour longer terms. */
@@ -87,31 +89,41 @@ function wantedTerms(view: View, keys: ClusterKeys, term: number): LeaseTerms | 
   const { self, session } = view;
   const config = configOf(view);
   if (config === null || isPaused(view) || !keys.members.has(self.name)) return null;
-  const members = [...keys.members].filter(([, key]) => key.session !== null && key.value?.extras?.observes !== true);
-  if (members.some(([, key]) => key.value?.extras?.leaseConsent === undefined)) return null;
+  const members = [...keys.members].filter(([, key]) => isManagingMember(key));
+  const hasOlderMember = members.some(([, key]) => key.value?.extras?.leaseConsent === undefined);
+  if (hasOlderMember) return null;
   const basicMs = usualLeaseMs(view);
   const { timeoutMs = 0, marginMs = 0 } = view.memory.lead.lease.watchdog ?? {};
   const wantedMs = Math.max(shortLeaseMs(basicMs, config.lead.failoverTimeout ?? null), timeoutMs + fenceMarginMs);
   const shortMs = Math.min(wantedMs, longLeaseMs(basicMs));
-  const sessions = new Map(
-    members
-      .flatMap(([name, key]) => {
-        const id = witnessIdOf(key);
-        return id === null || name === self.name || !canVouch(key, term) ? [] : [[name, id] as const];
-      })
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .slice(0, mostWitnesses),
-  );
+  const others = members.filter(([name]) => name !== self.name);
+  const sessions = witnessesAmong(others, term);
+  const maySessionEndEarly = session.kind === 'held' && session.mayEndEarly === true;
   return {
     leader: self.name,
     term,
     shortMs,
-    longMs: session.kind === 'held' && session.mayEndEarly === true ? basicMs : longLeaseMs(basicMs),
+    longMs: maySessionEndEarly ? basicMs : longLeaseMs(basicMs),
     marginMs: marginMs === 'half' ? Math.round(shortMs / 2) : marginMs,
     witnesses: [...sessions.keys()],
     sessions,
     configIndex: keys.config?.modifyIndex ?? 0,
   };
+}
+
+/** Whether the member is alive and could promote its server. */
+function isManagingMember({ session, value }: Key<Member>): boolean {
+  return session !== null && value?.extras?.observes !== true;
+}
+
+/** The identity of each witness, in the order of their names. */
+function witnessesAmong(members: readonly (readonly [string, Key<Member>])[], term: number): Map<string, string> {
+  const witnesses = members.flatMap(([name, key]) => {
+    const id = witnessIdOf(key);
+    return id !== null && canVouch(key, term) ? [[name, id] as const] : [];
+  });
+  const byName = witnesses.toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return new Map(byName.slice(0, mostWitnesses));
 }
 
 /** The first witness limits the leader to the short lease, which only vouchers renew without Consul. An older agent does not say. */

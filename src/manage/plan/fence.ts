@@ -27,7 +27,7 @@ export function planFence(view: View): readonly Intent[] {
   const why = isForeign ? unusedBootstrap : stopBecause(view);
   if (why === null) return [];
   // A fast shutdown would wait for the bootstrap, which ends with a server that accepts writes.
-  const mode = isLate(view) || isMaking(view.running) ? 'immediate' : 'fast';
+  const mode = isLate(view) || isBootstrapping(view.running) ? 'immediate' : 'fast';
   return [act({ kind: 'stop_server', mode, why })];
 }
 
@@ -39,10 +39,10 @@ export function planLateStop(view: View): readonly Intent[] {
   const config = configOf(view);
   if (config === null) return [];
   const { primaryStopTimeout, synchronousMode } = config.lead;
-  const stopping = view.running.get('server') ?? null;
-  if (primaryStopTimeout <= 0 || !synchronousMode || stopping?.action.kind !== 'stop_server' || !mayWrite(view))
-    return [];
-  if (view.nowMs - stopping.sinceMs < primaryStopTimeout * 1_000) return [];
+  if (primaryStopTimeout <= 0 || !synchronousMode) return [];
+  const running = view.running.get('server');
+  if (running?.action.kind !== 'stop_server' || !mayWrite(view)) return [];
+  if (view.nowMs - running.sinceMs < primaryStopTimeout * 1_000) return [];
   return [act({ kind: 'stop_server', mode: 'immediate', why: { code: 'stop_timeout' } })];
 }
 
@@ -53,18 +53,24 @@ function stopBecause(view: View): Reason | null {
   if (leader !== null && leader !== view.self.name) return isUnseen(view) ? null : { code: 'other_leads', leader };
   // Until somebody leads, the lock on `initialize` decides which server may accept writes.
   if (isMadeElsewhere(view) && isUnusedBootstrap(view)) return beingBootstrapped;
-  if (isMaking(view.running) && !isInitializing(view)) return { code: 'initialize_lock_gone' };
+  if (isBootstrapping(view.running) && !isInitializing(view)) return { code: 'initialize_lock_gone' };
   if (isLeftUnfenced(view)) return null;
   // The server may be the primary of the scope that its data names. A wrong scope in the agent's file must not stop it.
   if (guard === null && ledElsewhere(view) !== null) return null;
   if (deposed?.why === 'lease') return { code: 'lease_over' };
   if (deposed?.why === 'session' && !awaitsKeys(view)) return { code: 'session_gone' };
-  // If the key was deleted or the agent has just started, the member has as long as a lease to take the key.
-  const isOver =
-    guard !== null ? isLate(view) : view.nowMs - (view.memory.lead.mayWriteSinceMs ?? 0) >= usualLeaseMs(view);
-  if (isOver) return { code: 'writes_without_lease' };
-  const why = vacant !== null && freshLook(view.local)?.role === 'primary' ? cannotLeadOn(view) : null;
-  return why !== null && deposed === null && (keys?.terms?.value?.length ?? 0) > 0 ? why : null;
+  if (isTooLateToTakeKey(view)) return { code: 'writes_without_lease' };
+  // A primary that was found running is stopped early if it would not be allowed to take the vacant key.
+  const isFoundPrimary = deposed === null && freshLook(view.local)?.role === 'primary';
+  const hasAnybodyLed = (keys?.terms?.value?.length ?? 0) > 0;
+  return isFoundPrimary && vacant !== null && hasAnybodyLed ? cannotLeadOn(view) : null;
+}
+
+/** If the key was deleted or the agent has just started, the member has as long as a lease to take the key. */
+function isTooLateToTakeKey(view: View): boolean {
+  const { guard, mayWriteSinceMs } = view.memory.lead;
+  if (guard !== null) return isLate(view);
+  return view.nowMs - (mayWriteSinceMs ?? 0) >= usualLeaseMs(view);
 }
 
 /**
@@ -73,11 +79,13 @@ function stopBecause(view: View): Reason | null {
  */
 function awaitsKeys(view: View): boolean {
   const { guard } = view.memory.lead;
-  const isOld = guard !== null && view.consul.keys?.leader?.session === guard.session;
-  return isOld && guard.deadlineMs - view.nowMs >= usualLeaseMs(view) / 2;
+  if (guard === null) return false;
+  const isHeldByLostSession = view.consul.keys?.leader?.session === guard.session;
+  const hasTimeLeft = guard.deadlineMs - view.nowMs >= usualLeaseMs(view) / 2;
+  return isHeldByLostSession && hasTimeLeft;
 }
 
-function isMaking(running: ReadonlyMap<Lane, Running>): boolean {
+function isBootstrapping(running: ReadonlyMap<Lane, Running>): boolean {
   return running.get('server')?.action.kind === 'bootstrap';
 }
 

@@ -17,9 +17,7 @@ export function ownAfterPublish(own: OwnLease, { term, record }: ActionOf<'publi
   const before = own.kind === 'changing' ? own : null;
   const offers = before?.offers ?? [];
   const isNew = record.state === 'extended' && !offers.some(({ terms }) => equal(terms, record.terms));
-  // No time is long enough to replace an unfenced leader, so that record keeps the promise of the long lease while it stands.
-  const isLost = before?.former === null && before.over !== record.over;
-  const wasBasic = isLost || (before?.mayBeBasic ?? (own.kind === 'basic' && own.isUnfenced !== true));
+  const offersBasic = record.state === 'basic' && record.unfenced === undefined;
   return {
     kind: 'changing',
     term,
@@ -27,8 +25,19 @@ export function ownAfterPublish(own: OwnLease, { term, record }: ActionOf<'publi
     sinceMs: before?.over === record.over ? before.sinceMs : nowMs,
     former: confirmedLease(own),
     offers: isNew ? [...offers, { terms: record.terms, vouchedAtMs: nowMs }] : offers,
-    mayBeBasic: wasBasic || (record.state === 'basic' && record.unfenced === undefined),
+    mayBeBasic: offersBasic || mayAlreadyBeBasic(own, record.over),
   };
+}
+
+/**
+ * Whether the lease key, now at version `over`, may let a successor wait only for the session. No time is long enough to replace
+ * an unfenced leader, so that record keeps the promise of the long lease while it stands.
+ */
+function mayAlreadyBeBasic(own: OwnLease, over: number): boolean {
+  if (own.kind === 'extended') return false;
+  if (own.kind === 'basic') return own.isUnfenced !== true;
+  const mayHaveLostUnfenced = own.former === null && own.over !== over;
+  return own.mayBeBasic || mayHaveLostUnfenced;
 }
 
 /** Reading back one of its writes settles a change: no other write over the same version can succeed any more. */
@@ -37,8 +46,9 @@ export function ownAfterKeys(own: OwnLease, { lease }: ClusterKeys): OwnLease {
   const isUnfenced = record?.state === 'basic' && record.unfenced !== undefined;
   if (own.kind === 'basic') return own.isUnfenced === true && !isUnfenced ? { kind: 'basic' } : own;
   if (own.kind !== 'changing' || lease === null || record === null || isWrittenBack(lease)) return own;
-  if (!('over' in record) || record.over !== own.over) return own;
-  if (record.state === 'basic') return { kind: 'basic', ...(isUnfenced ? { isUnfenced } : {}) };
+  const isOwnWrite = 'over' in record && record.over === own.over;
+  if (!isOwnWrite) return own;
+  if (record.state === 'basic') return isUnfenced ? { kind: 'basic', isUnfenced } : { kind: 'basic' };
   const { term, sinceMs, offers } = own;
   const { terms } = record;
   if (terms.term !== term) return own;
@@ -63,8 +73,8 @@ export function ownAfterBeat(own: OwnLease, index: number, fromMs: number): OwnL
 export function ownAfterVoucher(own: OwnLease, { signature, fromMs }: Voucher, keys: ClusterKeys): OwnLease {
   if (own.kind === 'basic') return own;
   const lease = confirmedLease(own);
-  const senders =
-    lease !== null && signature === String(lease.index) ? olderWitnessesIn(keys, lease.terms) : [signature];
+  const hasOnlyVersion = lease !== null && signature === String(lease.index);
+  const senders = hasOnlyVersion ? olderWitnessesIn(keys, lease.terms) : [signature];
   const renewed = <T extends BindingTerms>(binding: T): T =>
     listsAll(binding, senders) ? { ...binding, vouchedAtMs: Math.max(binding.vouchedAtMs, fromMs) } : binding;
   if (own.kind === 'extended') return renewed(own);

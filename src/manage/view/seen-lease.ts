@@ -21,13 +21,15 @@ export function seenAfterKeys(view: View, before: ClusterKeys | null, keys: Clus
   const changed = (['lease', 'beat'] as const).filter(
     (name) => before?.[name]?.modifyIndex !== keys[name]?.modifyIndex,
   );
-  const isRestored = before === null ? hasWrittenBack(keys) : isWrittenBack(keys.lease);
-  if (changed.length === 0 && !(isRestored && before === null)) return seen;
+  const startsAfterRestore = before === null && hasWrittenBack(keys);
+  if (changed.length === 0 && !startsAfterRestore) return seen;
+  const isRestored = startsAfterRestore || isWrittenBack(keys.lease);
   // A write has a higher index than every earlier read. Anything else is a deletion or a restore, which can hide heartbeats.
   const isWritten = changed.every((name) => (keys[name]?.modifyIndex ?? 0) > (before?.index ?? 0));
   const record = keys.lease?.value ?? null;
   if (isRestored || !isWritten || record === null) {
-    if (!isRestored && seen.kind === 'basic' && keys.lease === null) return seen;
+    const staysBasic = !isRestored && seen.kind === 'basic' && keys.lease === null;
+    if (staysBasic) return seen;
     const longest = { fromMs: nowMs, forMs: longestMs(view, seen) };
     return { kind: 'uncertain', leader: holderOf(seen), longest };
   }
@@ -50,7 +52,12 @@ export function seenAfterTime(view: View): SeenLease {
   // A consent ends this member's vouchers and its agreement in failsafe mode, and is of no use while Consul is down.
   const isInContact = nowMs - contact.atMs <= Math.max(leastContactAgeMs, seen.terms.shortMs / 2);
   const isDue = isInContact && nowMs >= consentDueMs(seen) && isWitness(view, seen.terms);
-  return { ...seen, hasConsented: isDue && acceptanceOf(view) === null && boundByEarlierRun(view) === null };
+  return { ...seen, hasConsented: isDue && !isBoundByFailsafe(view) };
+}
+
+/** Whether this member has agreed that the leader continues without Consul, or an earlier run of its agent may have. */
+function isBoundByFailsafe(view: View): boolean {
+  return acceptanceOf(view) !== null || boundByEarlierRun(view) !== null;
 }
 
 /** Whether the gap is too long for an election. A snapshot may have been restored in it, which would hide heartbeats (N10). */
@@ -75,7 +82,8 @@ export function isWitness({ self, memory }: View, { witnesses, sessions }: Lease
 export function witnessed(view: View): Extended | null {
   const seen = unconsented(view);
   if (seen === null) return null;
-  return isWitness(view, seen.terms) || view.memory.lead.lease.witness?.term === seen.terms.term ? seen : null;
+  const hasOfferedItself = view.memory.lead.lease.witness?.term === seen.terms.term;
+  return isWitness(view, seen.terms) || hasOfferedItself ? seen : null;
 }
 
 /** The terms under which this member has yet to show that it can log in to the leader's server; null = none. */
@@ -84,10 +92,11 @@ export function awaitsLogin(view: View): LeaseTerms | null {
   const { keys } = view.consul;
   if (terms?.sessions == null || terms.leader === view.self.name || keys?.leader?.session == null) return null;
   const { witness } = view.memory.lead.lease;
-  const isMember = witness?.session === witnessIdOf(keys.members.get(view.self.name));
-  return isMember && witness.term !== terms.term ? terms : null;
+  const ownsMemberKey = witness?.session === witnessIdOf(keys.members.get(view.self.name));
+  return ownsMemberKey && witness.term !== terms.term ? terms : null;
 }
 
+/** The extended lease of the present or the last term, unless this member has consented to its end. */
 function unconsented({ memory, consul }: View): Extended | null {
   const { seen } = memory.lead.lease;
   if (seen.kind !== 'extended' || seen.hasConsented) return null;

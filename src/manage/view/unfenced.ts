@@ -19,13 +19,14 @@ export function dataTerm({ memory }: View): number {
 /** Whether the server here is the one that was the primary in that term, or in a later one. A copy of its data is not. */
 export function wasPrimarySince(view: View, term: number): boolean {
   const { recordedTerm, writtenUnder } = view.memory.lead.data;
-  return dataTerm(view) >= term && (recordedTerm !== null || writtenUnder?.isCopied !== true);
+  const isCopy = recordedTerm === null && writtenUnder?.isCopied === true;
+  return dataTerm(view) >= term && !isCopy;
 }
 
 /** What this member, as the leader, must have in the lease key; null = it fences, or has nothing to fence. */
 export function wantedUnfenced(view: View): Unfenced | null {
-  const isWritten = standbyClusterOf(view) === null || mayWrite(view);
-  return isPaused(view) && isWritten ? { leader: view.self.name, dataTerm: dataTerm(view) } : null;
+  const hasServerToFence = standbyClusterOf(view) === null || mayWrite(view);
+  return isPaused(view) && hasServerToFence ? { leader: view.self.name, dataTerm: dataTerm(view) } : null;
 }
 
 /** Whether the lease key needs no write to say what is wanted. */
@@ -44,7 +45,9 @@ function isRecorded({ consul: { keys }, memory, self }: View): boolean {
 
 /** The record also stays true for a running server when Consul loses it, so that maintenance of Consul never stops the server. */
 export function hasStoppedFencingAfter(view: View): boolean {
-  return isPaused(view) && (isRecorded(view) || (view.memory.lead.hasStoppedFencing && mayWrite(view)));
+  if (!isPaused(view)) return false;
+  const stillRunsUnfenced = view.memory.lead.hasStoppedFencing && mayWrite(view);
+  return isRecorded(view) || stillRunsUnfenced;
 }
 
 /** Whether the server here keeps running without a lease, and when the agent exits. A guard ends only after the record is stored. */
@@ -59,24 +62,27 @@ export function unfencedAfter({ consul: { keys }, memory: { lead, restored } }: 
   const leader = keys.members.get(leaderName(keys) ?? '')?.value ?? null;
   if (record !== null) {
     const index = originOf(keys.lease);
-    if (restored !== null && index < (lead.unfenced?.index ?? 0)) return lead.unfenced;
+    const isOlderThanKnown = index < (lead.unfenced?.index ?? 0);
+    if (restored !== null && isOlderThanKnown) return lead.unfenced;
     // Patroni and older agents do not know the record, so they may lead without removing it.
     const wasObsolete = lead.unfenced?.index === index && lead.unfenced.isObsolete;
     // Next to a record that was written back, the leader's keys are those of the snapshot.
-    const isUnknown = leader === null || isWrittenBack(keys.lease);
-    return { ...record, index, isObsolete: isUnknown ? wasObsolete : leader.extras?.witness === undefined };
+    const isLeaderUnknown = leader === null || isWrittenBack(keys.lease);
+    const isObsolete = isLeaderUnknown ? wasObsolete : leader.extras?.witness === undefined;
+    return { ...record, index, isObsolete };
   }
   const isLost = keys.lease?.value == null || lead.lease.seen.kind === 'uncertain';
-  return isLost && leader?.pause !== false ? lead.unfenced : null;
+  const hasUnpausedLeader = leader?.pause === false;
+  return isLost && !hasUnpausedLeader ? lead.unfenced : null;
 }
 
 /** The former leader that may still run without a lease; null = none. An older successor leaves the record in place. */
 export function unfencedLeader({ consul: { keys }, memory: { lead } }: View): LeadMemory['unfenced'] {
   const { unfenced, lastLeader } = lead;
   if (unfenced === null || unfenced.isObsolete) return null;
+  const listed = keys?.terms?.value ?? [];
   const seen = lastLeader === null ? [] : [{ leader: lastLeader.name, term: lastLeader.term }];
-  const isReplaced = [...(keys?.terms?.value ?? []), ...seen].some(
-    ({ leader, term }) => term > unfenced.index && leader !== unfenced.leader,
-  );
+  const laterTerms = [...listed, ...seen].filter(({ term }) => term > unfenced.index);
+  const isReplaced = laterTerms.some(({ leader }) => leader !== unfenced.leader);
   return isReplaced ? null : unfenced;
 }

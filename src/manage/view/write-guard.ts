@@ -1,8 +1,9 @@
 import { letsWrite } from '../../domain/action-table.ts';
 import type { Guard } from '../../domain/lead.ts';
 import { evictionLimit } from '../../domain/lease.ts';
-import { fenceMarginMs, heldTerm, leaseDeadlineMs, leaseMs, ownLease } from '../../turn/tenure.ts';
+import { fenceMarginMs, heldTerm, leaseDeadlineMs, ownLease, usualLeaseMs } from '../../turn/tenure.ts';
 import type { Memory, View } from '../../turn/view.ts';
+
 /** So much of the lease must be left to start, or to stop again, what lets a server accept writes. */
 const promotionNeedsMs = 4_000;
 
@@ -16,15 +17,16 @@ export function leadDeadlineMs(view: View, term: number): number | null {
   const { agreement } = view.memory.lead.failsafe;
   const leaseMs = heldTerm(view) === term ? leaseDeadlineMs(view) : null;
   const agreedMs = agreement?.term === term ? agreement.deadlineMs : null;
-  return leaseMs === null || agreedMs === null ? (leaseMs ?? agreedMs) : Math.max(leaseMs, agreedMs);
+  const deadlinesMs = [leaseMs, agreedMs].filter((ms) => ms !== null);
+  return deadlinesMs.length === 0 ? null : Math.max(...deadlinesMs);
 }
 
 /** Whether enough of the lease is left to begin an action that lets the server accept writes. */
 export function hasLeaseLeft(view: View): boolean {
   const deadlineMs = leaseDeadlineMs(view);
-  if (deadlineMs === null || view.session.kind !== 'held') return false;
+  if (deadlineMs === null) return false;
   const shortMs = evictionLimit(ownLease(view))?.forMs ?? Infinity;
-  const wholeMs = Math.min(shortMs, leaseMs(view.session.ttlSeconds)) - fenceMarginMs;
+  const wholeMs = Math.min(shortMs, usualLeaseMs(view)) - fenceMarginMs;
   return deadlineMs - view.nowMs >= Math.min(promotionNeedsMs, wholeMs / 2);
 }
 
