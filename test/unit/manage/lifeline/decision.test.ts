@@ -56,6 +56,13 @@ describe('what a lifeline does next', () => {
       { ...over, ...absent, isFenced: true, server: 'none', isDataRemoved: true },
       'end',
     ],
+    ['fenced, and a start may still be under way', { ...over, ...absent, isFenced: true, server: 'none' }, 'wait'],
+    ['an inherited guard stays while its server runs', { isFromFormerLifeline: true }, 'wait'],
+    [
+      'an inherited guard stays just after the fence',
+      { ...over, isFenced: true, server: 'none', isFromFormerLifeline: true },
+      'wait',
+    ],
     ['fenced, and the agent may thaw at any time', { ...longOver, server: 'none' }, 'wait'],
     [
       'fenced what it inherited: its own agent has begun nothing',

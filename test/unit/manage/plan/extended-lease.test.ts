@@ -235,6 +235,14 @@ describe('L16: a witness', () => {
     expect(evictions(member('gamma', index), { term: term - 1 })).toEqual([]);
   });
 
+  test('leaves the eviction to the witnesses if it is none', () => {
+    expect(evictions(member('gamma', index), listing('gamma'))).toEqual([]);
+  });
+
+  test('does not evict a leader that has lost its key', () => {
+    expect(evictions(member('gamma', index), {}, (view) => read(view, { leader: null }))).toEqual([]);
+  });
+
   test('evicts after an edit, but not in a pause, nor a leader that is an older agent', () => {
     const gamma = member('gamma', index);
     expect(evictions(gamma, {}, edited)).toMatchObject([{ config: index + 1 }]);
