@@ -174,7 +174,7 @@ describe('L10.10: what another member remembers of that record', () => {
   ])('after a term that was %s', (_how, after) => {
     test('no longer counts only if another member has led after the record was written', () => {
       expect(unfencedLeader(after('gamma', index + 1))).toBeNull();
-      expect(unfencedLeader(after('gamma', index - 1))).toEqual(known);
+      expect(unfencedLeader(after('gamma', index))).toEqual(known);
       expect(unfencedLeader(after('alpha', index + 1))).toEqual(known);
     });
   });
