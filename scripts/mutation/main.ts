@@ -3,7 +3,7 @@
 
 import { join } from 'node:path';
 import process from 'node:process';
-import type { LogLevel, MutantResult } from '@stryker-mutator/api/core';
+import type { MutantResult } from '@stryker-mutator/api/core';
 import { Stryker } from '@stryker-mutator/core';
 import { type Score, scoreLine, scoreOf, sumOf } from './score.ts';
 import { subjects } from './subjects.ts';
@@ -41,8 +41,7 @@ async function mutate(decision: string, files: readonly string[], force: boolean
     // A timeout counts as a kill, so load must not cause one. Stryker ends an endless loop by counting its rounds.
     timeoutMS: 120_000,
     concurrency: Number(process.env['VITEST_MAX_WORKERS'] ?? 2),
-    reporters: [],
-    logLevel: 'error' as LogLevel,
+    reporters: ['progress-append-only'],
     cleanTempDir: 'always',
   });
   return stryker.runMutationTest();

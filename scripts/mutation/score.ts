@@ -51,10 +51,7 @@ export function scoreLine({ mutants, killed, equivalent }: Score): string {
 }
 
 /** Names the declaration instead of the line, so that the words outlast changes to the rest of the file. */
-function describeMutant(
-  lines: readonly string[],
-  { location: { start, end }, replacement = '' }: MutantResult,
-): string {
+function describeMutant(lines: readonly string[], { location: { start, end }, replacement }: MutantResult): string {
   const declarations = lines.slice(0, start.line).map((line) => /^(?:export )?(?:function|const) (\w+)/.exec(line));
   const name = declarations.findLast((found) => found !== null)?.[1] ?? 'the module';
   const lastLine = (lines[end.line - 1] ?? '').slice(0, end.column - 1);
