@@ -38,7 +38,7 @@ export interface KnownServer {
   readonly obstacle: string | null;
   /** In synchronous mode, it is not promised to have every acknowledged commit. */
   readonly mayLackCommits: boolean;
-  /** How many slots are not known to survive on it. */
+  /** How many slots are not known to survive on it. Without a leader, a copy that is only not ready counts as half. */
   readonly slotRisk: number;
   /** The codes of its problems that would stop a consumer. */
   readonly consumerProblems: readonly string[];
@@ -158,7 +158,7 @@ export function latestAmong<Server extends Pick<KnownServer, 'timeline'>>(server
 function withoutPrimary(order: readonly KnownServer[]): Answer {
   const server = bestUsable(order);
   if (server === null) return { kind: 'none' };
-  // The latest timeline is gone with its primary, and the data that it had left behind is now the best.
+  // If the latest timeline is gone with its primary, data that the cluster had left behind can be better. The operator must choose.
   const better = supersededBetterThan(server, order);
   if (better.length > 0) return { kind: 'decide', server: null, rivals: [...better, server] };
   const rivals = order.filter((other) => other !== server && hasWrittenApart(other, server));
@@ -220,7 +220,7 @@ function byMerit(sites: FavouredSites): (a: KnownServer, b: KnownServer) => numb
     (a, b) => a.slotRisk - b.slotRisk,
     preferring(({ consumerProblems }) => consumerProblems.length === 0),
     preferring(({ mayLackCommits }) => !mayLackCommits),
-    // A primary that has stopped with nothing left to send is the first half of a switchover.
+    // A primary that has stopped with nothing left to send is the first half of a switchover, so its standby is promoted.
     preferring(({ state }) => state === 'running'),
     preferring(({ role }) => role === 'primary'),
   ];

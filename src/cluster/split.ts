@@ -31,8 +31,8 @@ export function promotedIn(keys: ClusterKeys): string | null {
 }
 
 /**
- * Drops primaries that are probably dead. Consul keeps a dead member's key for up to `ttl`, and another member may have been
- * promoted by then. So a primary known to be on an older timeline counts only once its agent reports the conflict. With `ha: manage` nobody
+ * The primaries without those that are probably dead. Consul keeps a dead member's key for up to `ttl`, and another member may have
+ * been promoted by then. So a primary known to be on an older timeline counts only once its agent reports the conflict. With `ha: manage` nobody
  * is promoted before the former leader's key is gone, so all count. `here`: the member whose own server was just looked at.
  */
 export function provenPrimaries(

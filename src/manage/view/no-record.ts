@@ -109,15 +109,18 @@ function rememberedInStrictMode(view: View, look: ServerLook): readonly string[]
   const roster = formerKeys.roster?.value?.keys() ?? [];
   const members = new Set([...formerKeys.members.keys(), ...roster, ...synchrony.standbys, leader]);
   const standbys = [...members].filter((member) => member !== leader);
-  if (standbys.some((standby) => hasLostData(view, look, formerKeys, standby))) return null;
+  if (standbys.some((standby) => isShownToHaveLostData(view, look, formerKeys, standby))) return null;
   // A leader without data is not waited for: its standbys have every commit that it has lost.
   if (reportsNoData(view.consul.keys, leader)) members.delete(leader);
   members.delete(view.self.name);
   return [...members];
 }
 
-/** Whether the member's data directory is empty, or is no longer the one that `formerKeys` describe. */
-function hasLostData(view: View, look: ServerLook, formerKeys: ClusterKeys, member: string): boolean {
+/**
+ * Whether the member is shown to lack commits that it had: its data directory is empty, or it has another identifier or less WAL
+ * than `formerKeys` list for it. False if nothing shows that, also if the member reports nothing.
+ */
+function isShownToHaveLostData(view: View, look: ServerLook, formerKeys: ClusterKeys, member: string): boolean {
   if (reportsNoData(view.consul.keys, member)) return true;
   const extras = view.consul.keys?.members.get(member)?.value?.extras;
   const isSelf = member === view.self.name;

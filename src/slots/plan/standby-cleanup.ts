@@ -37,20 +37,22 @@ export function planCleanup(view: View, look: ServerLook, followed: readonly Fol
 }
 
 /**
- * `status` can also lack a slot because its entry is unreadable, or because the leader has no configuration. Then only the record
- * of its drop proves that the copy is not needed.
+ * Drops a slot that `status` does not list, if that proves it unneeded. An unreadable `status` proves nothing. Nor does one whose
+ * leader may have missed a declaration, because the configuration or a slot's key is invalid. In that second case the slot goes
+ * only if the leader has recorded its drop, or if this standby keeps no copies at all.
  */
 function dropLeftover(view: View, slot: LogicalSlot): Intent {
   const subject = `slot ${slot.name}`;
   if (view.consul.keys?.status?.problem != null) return hold(subject, { code: 'drop_needs_key', key: 'status' });
   const mayBeDeclared = !isConfigCurrent(view) || invalidSlots(view).size > 0;
-  const mayBeNeeded = mayBeDeclared && excludedBecause(view) === null;
+  const keepsCopies = excludedBecause(view) === null;
+  const mayBeNeeded = mayBeDeclared && keepsCopies;
   if (mayBeNeeded && !isRecordedAsDropped(view.memory, slot))
     return hold(subject, { code: 'drop_needs_key', key: 'config' });
   return dropUnused(view, slot, { code: 'not_followed' });
 }
 
-/** Whether the leader has recorded the drop of this very slot. A copy beyond the recorded position may be of a later slot. */
+/** Whether the leader has recorded that it drops, or has dropped, this very slot. A copy beyond the recorded position may be of a later slot. */
 function isRecordedAsDropped(memory: Memory, { name, confirmedFlushLsn }: LogicalSlot): boolean {
   const droppedAt = lastDropOf(memory, name)?.from;
   return confirmedFlushLsn !== null && hasReached(droppedAt, confirmedFlushLsn);

@@ -16,7 +16,7 @@ export function undecodableBecause(ledger: Ledger | null, slot: LogicalSlot): Re
   if (ledger === null || isOtherIdentity(known?.identity ?? null, slot.identity)) return { code: 'agent_started' };
   if (slot.mappings?.kind === 'checking') return { code: 'mappings_unchecked' };
   if (slot.mappings?.kind === 'failed') return { code: 'mappings_missing', message: slot.mappings.why };
-  // A slot that starts where no transaction ran needs no snapshot; the ledger then says `decodable`.
+  // The ledger says `decodable` once the slot has its snapshot, has moved its restart position, or starts where no transaction ran.
   if (known?.decodable !== true) return missingSnapshot(slot);
   return hasLostSnapshot(ledger, slot) ? missingSnapshot(slot) : null;
 }

@@ -164,7 +164,7 @@ export type Passing =
   /** Consumers with such a position skip what commits below it. */
   | { readonly kind: 'impossible'; readonly beyond: Lsn; readonly why: Reason };
 
-/** The same for a server that is already a primary: somebody else has promoted it, or its agent died during the promotion. */
+/** The skip that a running primary still owes, because somebody else has promoted it, or its agent died during the promotion. */
 export function passingOf(view: View): Passing {
   const look = freshLook(view.local);
   if (look?.role !== 'primary' || look.currentLsn === null) return { kind: 'none' };
@@ -184,11 +184,12 @@ export function passingOf(view: View): Passing {
   return why === null ? { kind: 'due', beyond } : { kind: 'impossible', beyond, why };
 }
 
+/** How far the consumers of earlier primaries may have read; null = they had none, or the last `status` is this primary's own. */
 function readOfFormerLeaders(view: View, look: ServerLook): Lsn | null {
   const { memory, local } = view;
   const status = memory.lastStatus;
   if (status === null) return null;
-  // On the same timeline this is the same server, which has everything that its consumers have read.
+  // On the same timeline this is the same server, which has everything that its consumers have read. Patroni publishes no timeline.
   const isOfFormer = status.extras === null ? memory.promotion !== null : status.extras.timeline < look.timeline;
   const read = isOfFormer ? readOfLeader(view, status) : null;
   const branch = local.history?.timeline === look.timeline ? local.history.switches.at(-1) : undefined;
