@@ -137,6 +137,11 @@ describe('a ready copy that is behind its consumer', () => {
     expect(isHarmless(found)).toBe(true);
   });
 
+  test('is not said to repeat changes if the leader has published no position for it', () => {
+    const member = { ...withCopy({ position }), receiveLsn: position + 5n * gibibyte };
+    expect(onBeta(member, { status: statusKey({}, { slots: new Map() }) })).toMatchObject([{ outcome: 'goes_on' }]);
+  });
+
   test('does not share the catch-up with a copy that needs no advance', () => {
     const logical = reports(
       ['bills', aLogicalReport({ restartLsn: position - 2n * gibibyte })],
