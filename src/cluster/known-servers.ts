@@ -47,12 +47,11 @@ export function rankingOf(keys: ClusterKeys, servers: readonly KnownServer[]): R
   return rank(servers, { leader: leaderName(keys), hasLease: keys.terms !== null, sites: favouredSites(keys) });
 }
 
-/** Every server that the keys name, or that has been heard or asked. */
+/** Every server that the keys name, or that has been heard or asked, except the members that are known to have no data. */
 export function serversIn(keys: ClusterKeys, asked: Asked | null = null): readonly KnownServer[] {
   return asked === null ? serversByKeys(keys) : serversByAnswers(keys, asked);
 }
 
-/** The members that are known to have no data are left out. */
 function serversByKeys(keys: ClusterKeys): readonly KnownServer[] {
   const heard = heardByAgents(keys);
   return namedServers(keys, heard.keys()).flatMap((server) => {
@@ -64,10 +63,12 @@ function serversByKeys(keys: ClusterKeys): readonly KnownServer[] {
 }
 
 function serversByAnswers(keys: ClusterKeys, asked: Asked): readonly KnownServer[] {
-  return namedServers(keys, asked.keys()).map((server) => {
+  return namedServers(keys, asked.keys()).flatMap((server) => {
     const member = liveMember(keys, server.name);
-    const reported = member === null ? null : asReported(keys, server, member);
-    return withAnswer(keys, reported ?? server, asked.get(server.name));
+    const reported = member === null ? server : asReported(keys, server, member);
+    const known = withAnswer(keys, reported ?? server, asked.get(server.name));
+    const hasNoData = reported === null && known.state !== 'running';
+    return hasNoData ? [] : known;
   });
 }
 

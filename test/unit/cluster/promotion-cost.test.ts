@@ -57,6 +57,19 @@ function costIn({ members = {}, keys = {}, look = {}, asked = {} }: Situation) {
   return { refusal, losses, better: better?.name ?? null };
 }
 
+describe('a member whose agent reports an empty data directory', () => {
+  const stoppedData = { role: null, systemIdentifier: null, timeline: null, end: null };
+  const members = { gamma: standby({ state: 'stopped', role: 'uninitialized' }, { stoppedData }) };
+
+  test('has no commits to lose', () => {
+    expect(costIn({ members })).toEqual(free);
+  });
+
+  test('still counts if its server answers', () => {
+    expect(costIn({ members, asked: { gamma: { kind: 'wal' } } }).refusal).toContain('gamma');
+  });
+});
+
 test('a standby that has everything loses nothing', () => {
   expect(costIn({})).toEqual(free);
 });
