@@ -7,6 +7,8 @@ import type { ServerLook } from './server.ts';
 export interface Arrival {
   readonly position: Lsn;
   readonly start: Lsn;
+  /** The connection is older than this run of the agent, and an earlier one may have got `start` from this server. */
+  readonly mayBeFromHere?: true;
 }
 
 /** What a primary remembers about the consumers that connect on its timeline. */

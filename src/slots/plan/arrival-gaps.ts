@@ -23,6 +23,12 @@ export function writableAt(view: View, look: ServerLook, reached: Lsn | null): P
   return { writableFrom: minLsn(currentLsn, maxLsn(window.from, ((window.beyond + step - 1n) / step) * step)) };
 }
 
+const reasons = {
+  seen: 'its consumer resumed at a position that it had not received from this server, and skipped the commits before it',
+  unseen:
+    'its consumer resumed while the agent was not running, at a position that it may not have received from this server',
+} as const;
+
 /**
  * The missing gap records of consumers that resumed above the position at which this timeline was opened for writes. The WAL
  * skip rests on an estimate, and PostgreSQL sends them nothing that commits below their position (S9).
@@ -35,10 +41,8 @@ export function arrivalGaps(view: View, look: ServerLook): readonly Gap[] {
   const opened = entries.findLast(({ writableFrom }) => writableFrom !== undefined);
   // If the opening is unknown, a gap begins at the slot's own position, which is the widest range.
   const writableFrom = opened?.writableFrom ?? beginningOf(view.local, look) ?? 0n;
-  const why =
-    'its consumer resumed at a position that it had not received from this server, and skipped the commits before it';
-  const proved = entries.flatMap(({ gaps }) => gaps).filter(isProved);
-  const isRecorded = (wanted: BoundedGap): boolean => proved.some((gap) => covers(gap, wanted));
+  const recorded = entries.flatMap(({ gaps }) => gaps);
+  const isRecorded = (wanted: BoundedGap): boolean => recorded.some((gap) => covers(gap, wanted));
   // After a promotion by another tool, a consumer that was known to be ahead has its gap already, if the skip has passed it.
   const passed = arrivals.formerStatus === null ? null : furthestRead(arrivals.formerStatus);
   const isForeseen = (slot: string, start: Lsn): boolean =>
@@ -46,9 +50,12 @@ export function arrivalGaps(view: View, look: ServerLook): readonly Gap[] {
   // A consumer may have stayed away for several failovers. Its gap then begins at the first of them.
   const arrived = new Map([...arrivals.ahead, ...arrivals.first]);
   const gaps = new Map<string, BoundedGap>();
-  const add = (opening: Lsn, [slot, { position, start }]: readonly [string, Arrival]): void => {
-    const key = `${slot} ${start}`;
-    if (!gaps.has(key)) gaps.set(key, { slot, from: maxLsn(position, opening), to: start, why });
+  const add = (opening: Lsn, [slot, arrival]: readonly [string, Arrival]): void => {
+    const key = `${slot} ${arrival.start}`;
+    if (gaps.has(key)) return;
+    const range = { slot, from: maxLsn(arrival.position, opening), to: arrival.start };
+    const isInDoubt = mayHaveReadHere(arrival, opening);
+    gaps.set(key, isInDoubt ? { ...range, why: reasons.unseen, isUnproved: true } : { ...range, why: reasons.seen });
   };
   for (const entry of lastSlotHistory)
     for (const arrival of fromFormerPrimary(view, look, entry, arrived))
@@ -59,16 +66,26 @@ export function arrivalGaps(view: View, look: ServerLook): readonly Gap[] {
 
 type BoundedGap = Gap & { readonly to: Lsn };
 
-function covers(recorded: Gap, { slot, from, to }: BoundedGap): boolean {
+function covers(recorded: Gap, wanted: BoundedGap): boolean {
+  const { slot, from, to } = wanted;
   if (recorded.slot !== slot || recorded.to === null) return false;
+  // Proof of what was only possible is news.
+  if (isProved(wanted) && !isProved(recorded)) return false;
   return recorded.to === to || (recorded.from <= from && recorded.to > to);
+}
+
+/** Whether the consumer can have its position from this server, which has sent nothing before its `opening` for writes. */
+function mayHaveReadHere({ start, mayBeFromHere }: Arrival, opening: Lsn): boolean {
+  return mayBeFromHere === true && start > opening;
 }
 
 /** The entry of a promotion, with what the consumers' start positions show about the former primary. */
 export function withArrivals(view: View, look: ServerLook, entry: SlotHistoryEntry): SlotHistoryEntry {
   const from = branchOf(view, look, entry);
-  const first = view.memory.arrivals?.first;
-  if (from === null || first === undefined) return entry;
+  const seen = view.memory.arrivals?.first;
+  if (from === null || seen === undefined) return entry;
+  const opening = entry.writableFrom ?? from;
+  const first = new Map([...seen].filter(([, arrival]) => !mayHaveReadHere(arrival, opening)));
   const resumed = resuming(view, entry, from, first).map(([slot]) => slot);
   if (resumed.length === 0) return entry;
   const undone = fromFormerPrimary(view, look, entry, first).map(([slot, { start }]) => ({ slot, from, to: start }));

@@ -1,7 +1,7 @@
 import { onceForLastTwo } from '../../base/once.ts';
 import type { Arrivals } from '../../domain/consumer-memory.ts';
 import { slotLane } from '../../domain/lane.ts';
-import { type Lsn, maxKnownLsn, minLsn } from '../../domain/lsn.ts';
+import { hasReached, type Lsn, maxKnownLsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isTransient, logicalSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -75,11 +75,15 @@ function firstConnections(
   if (known.awaited.size === 0) return { awaited: known.awaited, first: known.first };
   const awaited = new Set(known.awaited);
   const first = new Map(known.first);
+  const isFirstPoll = view.local.look === null;
   const starts = new Map(look.replication.map(({ slotName, startLsn }) => [slotName, startLsn]));
   for (const slot of known.awaited) {
     const position = known.positions.get(slot);
     const start = starts.get(slot);
-    if (position !== undefined && start !== undefined) first.set(slot, { position, start });
+    if (position !== undefined && start !== undefined) {
+      const mayBeFromHere = isFirstPoll && hasReached(look.currentLsn, start);
+      first.set(slot, mayBeFromHere ? { position, start, mayBeFromHere } : { position, start });
+    }
     const isMovedByAgent = view.running.has(slotLane(slot)) || view.unconfirmed.has(slotLane(slot));
     // The catch-up moves a slot at most to its last published position.
     const published = known.formerStatus?.slots.get(slot);

@@ -258,6 +258,33 @@ describe('a consumer that arrives at the new primary', () => {
     after(aView('alpha'), [recorded(known), poll(null), history, ...steps]);
   const gapsOf = (view: View) => arrivalGaps(view, view.local.look!);
 
+  describe('before the first poll of a restarted agent', () => {
+    function restarted(...steps: readonly Undated[]): View {
+      const usual = aView('alpha');
+      return after({ ...usual, local: { ...usual.local, look: null } }, [recorded(entry), ...steps, history]);
+    }
+
+    test('may have read its position here, so its gap is unproved and it stays unverified', () => {
+      const view = restarted(poll(0x9000n));
+      expect(gapsOf(view)).toMatchObject([{ slot: 'orders', from: 0x8000n, to: 0x9000n, isUnproved: true }]);
+      expect(withArrivals(view, view.local.look!, entry)).toBe(entry);
+      expect(gapsOf(after(view, [recorded({ ...entry, gaps: gapsOf(view) })]))).toEqual([]);
+    });
+
+    test('has a position in the skipped WAL from the former primary', () => {
+      const view = restarted(poll(0x8000n));
+      expect(withArrivals(view, view.local.look!, entry).undone).toEqual([
+        { slot: 'orders', from: branch, to: 0x8000n },
+      ]);
+    });
+
+    test('has a proved gap if its position is beyond the end of the WAL', () => {
+      const [gap] = gapsOf(restarted(poll(0xb000n)));
+      expect(gap).toMatchObject({ to: 0xb000n });
+      expect(gap?.isUnproved).toBeUndefined();
+    });
+  });
+
   test('within the window of a failed write barrier turns an unproved gap into a proved one', () => {
     const window = { slot: 'orders', from: branch, to: 0x8000n, why: 'a commit' };
     const opened = { ...entry, writableFrom: branch };
