@@ -71,7 +71,8 @@ export function lossConcerns(keys: ClusterKeys): readonly Concern[] {
   const newest = losses.at(-1);
   if (newest === undefined) return [];
   const proved = losses.filter(isProved);
-  const unproved = losses.filter((loss) => !isProved(loss));
+  const certainSlots = slotsOf(proved);
+  const unproved = losses.filter(({ slot }) => !certainSlots.includes(slot));
   const statements = [...statementOn(proved, 'lost'), ...statementOn(unproved, 'may have missed')];
   const found = `${statements.join('; ')}; loss ${newest.id} is not acknowledged`;
   const warning: Concern = {

@@ -167,8 +167,9 @@ function problemText(concern: Concern): string {
   return words.length <= mostWordsOfProblem ? clause : `${words.slice(0, mostWordsOfProblem).join(' ')} ..`;
 }
 
-function concernCost({ member, subject, code }: Concern, { outlook, concerns }: Assessment): string {
+function concernCost({ member, subject, code, state }: Concern, { outlook, concerns }: Assessment): string {
   if (subject === 'server' && member === outlook.leader) return 'It is the primary, so clients may be unable to write';
+  if (subject === 'loss' && state === 'warning') return "The consumer's data may be incomplete until you check it";
   if (subject === 'loss') return "The consumer's data is incomplete until you repair it";
   if (code === 'changes_lost' || code === 'table_sync_lost') return lostSlotsCost(concerns);
   if (code === 'slot_predates_publication') return 'Its consumer gets no changes until you act';

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { checkStatus, wantedCheck } from '../../../src/agent/plan/service-check.ts';
+import { summaryOf } from '../../../src/agent/plan/summary-words.ts';
 import { assess } from '../../../src/cluster/assessment.ts';
 import { lossConcerns, unacknowledgedLosses, withLossId } from '../../../src/cluster/losses.ts';
 import { lossesUpTo } from '../../../src/commands/slots/acknowledge-loss.ts';
@@ -41,6 +42,13 @@ describe('a recorded gap', () => {
       'the consumer of orders lost changes from 0/10 to 0/20 (skipped); loss 1000 is not acknowledged',
     );
     expect(textOf(concerns[0]?.fix ?? null)).toContain('`slotkeeper acknowledge-loss 1000`');
+  });
+
+  test.for([
+    [aGap(), 'data is incomplete'],
+    [aGap({ isUnproved: true }), 'data may be incomplete'],
+  ] as const)('has a cost that is as certain as the gap (%#)', ([gap, cost]) => {
+    expect(summaryOf(assess(keysWith(recorded(gap)))).join(' ')).toContain(cost);
   });
 
   test('reaches the Consul check, but not the status of the slots alone', () => {
@@ -130,6 +138,10 @@ describe('the concern about losses', () => {
   test.for<[readonly Gap[], string]>([
     [[aGap({ to: null })], 'the consumer of orders lost changes from 0/10 on (skipped); loss 1000'],
     [[aGap(), aGap({ from: 0x30n, to: 0x40n })], 'the consumer of orders lost changes in 2 ranges of WAL; loss 1001'],
+    [
+      [aGap({ to: 0x30n, ...unproved }), aGap()],
+      'the consumer of orders lost changes from 0/10 to 0/20 (skipped); loss 1001',
+    ],
     [[aGap(unproved)], 'the consumer of orders may have missed changes from 0/10 to 0/20 (skipped); loss 1000'],
     [
       [aGap(unproved), aGap({ slot: 'audit', ...unproved }), aGap({ slot: 'bills' })],
