@@ -30,9 +30,11 @@ export function run(command: string, args: readonly string[], options: RunOption
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
       ...(options.uid === undefined ? {} : { uid: options.uid }),
       ...(options.gid === undefined ? {} : { gid: options.gid }),
-      timeout: options.timeoutMs ?? 120_000,
-      killSignal: 'SIGKILL',
     });
+    // The timer of spawn's own `timeout` outlives a program that could not be started, and keeps this process running.
+    const timer = setTimeout(() => child.kill('SIGKILL'), options.timeoutMs ?? 120_000);
+    child.once('error', () => clearTimeout(timer));
+    child.once('exit', () => clearTimeout(timer));
     let stdout = '';
     let all = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
