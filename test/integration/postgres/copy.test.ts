@@ -2,11 +2,12 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { snapshotFileName } from '../../../src/domain/lsn.ts';
 import { startEnvironmentOf } from '../../../src/postgres/control/start-environment.ts';
 import { walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
 import { CopyNotBegunError, type LocalServer } from '../../../src/postgres/port.ts';
+import { clearStaging } from '../../../src/slots/postgres/copy/copy-staging.ts';
 import { runCopy } from '../../../src/slots/postgres/copy/copy.ts';
 import { type PostgresServer, startPrimary, startStandby } from '../../sandbox/postgres-server.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
@@ -204,6 +205,19 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     expect(await slotNames()).toEqual([]);
     expect(await server.copyWasInterrupted()).toBe(false);
     expect(existsSync(join(standby.dataDir, 'slotkeeper.copy'))).toBe(false);
+  });
+
+  test('keeps the slots if another manager stops the server while it starts', async () => {
+    const { place, prepare } = copyParts(settingsFor(standby));
+    const work = await prepare(request('a'));
+    const start = vi.fn(place.control.start).mockImplementationOnce(async (like) => {
+      await place.control.start(like);
+      await place.control.stop();
+    });
+    const result = await runCopy({ ...place, control: { ...place.control, start } }, work, never);
+    expect(result.copied).toMatchObject([{ name: 'a' }]);
+    expect(await slotNames()).toEqual(['a']);
+    await clearStaging(place.directory);
   });
 
   test('needs nothing but the one function on the primary, and says so when it is missing', async () => {

@@ -243,7 +243,8 @@ async function startWith(place: CopyPlace, slots: readonly string[]): Promise<vo
   const { directory } = place;
   let failure: unknown;
   try {
-    await startUnlessRunning(place);
+    // Another manager that has found the server stopped restarts it, which can end this start. Only a second failure counts.
+    await startUnlessRunning(place).catch(() => startUnlessRunning(place));
     return;
   } catch (error) {
     failure = error;
