@@ -18,6 +18,7 @@ import { variablesOf } from '../../../postgres/control/start-environment.ts';
 import { ownershipOf, postmasterPid } from '../../../postgres/files/data-directory.ts';
 import { replaceFile, textOf } from '../../../postgres/files/durable-file.ts';
 import {
+  isStandbyOnDisk,
   recoveryConf,
   removeRecoverySignals,
   signalFilesSince,
@@ -42,32 +43,50 @@ export function writeUpstream(work: ManagedContext, plan: ServerPlan, major: num
 }
 
 /**
- * Updates the other settings of a standby (its account, `recovery_conf`), if it already streams from the planned
- * upstream, or from none as planned. Only `follow` changes the upstream.
+ * Updates the other settings of a standby (its account, `recovery_conf`), unless its file names another upstream than the
+ * planned one. Only `follow` changes the upstream.
  */
 export function refreshUpstream(work: ManagedContext, plan: ServerPlan, major: number): Promise<boolean> {
   return work.alone(async () => {
     await writePgpass(work);
     const text = await textOf(standbyPath(work, major));
-    return text !== null && streamsAsPlanned(text, plan) && writeFiles(work, plan, major);
+    if (text === null) return false;
+    const conninfo = settingIn(text, 'primary_conninfo');
+    if (conninfo === null) return writeRecoveryConfOnly(work, major);
+    return streamsAsPlanned(conninfo, settingIn(text, 'primary_slot_name'), plan) && writeFiles(work, plan, major);
   });
 }
 
-function streamsAsPlanned(text: string, { upstream }: ServerPlan): boolean {
-  const conninfo = settingIn(text, 'primary_conninfo');
-  // The upstream may only be unknown. A file without the setting proves nothing, because another file may have it.
+function streamsAsPlanned(conninfo: string, slot: string | null, { upstream }: ServerPlan): boolean {
+  // The upstream may only be unknown, which must not end a stream.
   if (upstream === null) return conninfo === '';
-  const { host, port } = upstreamOf(conninfo ?? '');
-  const isSame = isSameHost(upstream.host, host) && port === upstream.port;
-  return isSame && (settingIn(text, 'primary_slot_name') ?? '') === (upstream.slot ?? '');
+  const { host, port } = upstreamOf(conninfo);
+  return isSameHost(upstream.host, host) && port === upstream.port && (slot ?? '') === (upstream.slot ?? '');
+}
+
+/**
+ * A takeover replaces the `postgresql.conf` in which Patroni has put `recovery_conf`, and a standby without a stream never gets
+ * a `follow`. Another file may name its upstream, so that is left alone. Patroni's `recovery.conf` is not replaced.
+ */
+async function writeRecoveryConfOnly(work: ManagedContext, major: number): Promise<boolean> {
+  if (major < signalFilesSince || !(await isStandbyOnDisk(work.place.directory, major))) return false;
+  const settings = settingsOfMajor(withoutUpstream(work.settings.recoveryConf), major);
+  return write(work, upstreamPath(work), [ownHeader, ...linesOf(settings)]);
+}
+
+function withoutUpstream(settings: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(settings).filter(([name]) => !settingsOfUpstream.has(name.toLowerCase())));
+}
+
+function linesOf(settings: Readonly<Record<string, string>>): readonly string[] {
+  return Object.entries(settings).map(([name, value]) => settingLine(name, value));
 }
 
 async function writeFiles(work: ManagedContext, plan: ServerPlan, major: number): Promise<boolean> {
   await writePgpass(work);
   const cleaned = await cleanAutoConf(work, settingsOfUpstream);
   const settings = standbySettings(work, plan, major, await againstInherited(work));
-  const lines = Object.entries(settings).map(([name, value]) => settingLine(name, value));
-  const written = await write(work, standbyPath(work, major), [ownHeader, ...lines]);
+  const written = await write(work, standbyPath(work, major), [ownHeader, ...linesOf(settings)]);
   return cleaned || written;
 }
 
@@ -140,7 +159,6 @@ export function standbySettings(
   const { settings } = work;
   const { upstream } = plan;
   const given = { ...(major < signalFilesSince ? ofRecovery(plan.parameters) : {}), ...settings.recoveryConf };
-  const kept = Object.entries(given).filter(([name]) => !settingsOfUpstream.has(name.toLowerCase()));
   // PostgreSQL does not start with several recovery targets, and a standby with one would stop there.
   const noTarget = major < signalFilesSince ? { standby_mode: 'on' } : noRecoveryTarget;
   const stream =
@@ -162,7 +180,7 @@ export function standbySettings(
           }),
         };
   const all = {
-    ...Object.fromEntries(kept),
+    ...withoutUpstream(given),
     ...noTarget,
     recovery_target_timeline: 'latest',
     ...stream,

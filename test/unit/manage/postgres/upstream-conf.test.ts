@@ -67,8 +67,41 @@ test('an unknown upstream does not end a stream', async () => {
   expect(await written()).toContain('alpha');
 });
 
-test('an unknown upstream does not override a primary_conninfo in another file', async () => {
+/** The files after a takeover has replaced Patroni's `postgresql.conf`, which had the recovery settings. */
+async function takeOver(role: 'primary' | 'standby'): Promise<void> {
   await writeFile(join(dataDir, storedFiles.upstream.name), '');
-  expect(await refreshUpstream(workWith({}), emptyServerPlan, major)).toBe(false);
+  if (role === 'standby') await writeFile(join(dataDir, 'standby.signal'), '');
+}
+
+test('an unknown upstream does not override a primary_conninfo in another file', async () => {
+  await takeOver('standby');
+  await refreshUpstream(workWith(delayed), emptyServerPlan, major);
+  expect(await written()).not.toContain('primary_');
+});
+
+test.each([
+  ['has no stream', emptyServerPlan],
+  ['has yet to follow its upstream', streaming],
+])('a standby that is taken over and %s keeps its recovery_conf', async (_what, plan) => {
+  await takeOver('standby');
+  const work = workWith({ restore_command: 'cp /archive/%f %p' });
+  expect(await refreshUpstream(work, plan, major)).toBe(true);
+  expect(await written()).toContain("restore_command = 'cp /archive/%f %p'");
+  expect(await written()).not.toContain('primary_');
+  expect(await refreshUpstream(work, plan, major)).toBe(false);
+  expect(await refreshUpstream(workWith({}), plan, major)).toBe(true);
+  expect(await written()).not.toContain('restore_command');
+});
+
+test('a primary that is taken over gets no recovery_conf', async () => {
+  await takeOver('primary');
+  expect(await refreshUpstream(workWith(delayed), emptyServerPlan, major)).toBe(false);
   expect(await written()).toBe('');
+});
+
+test('the recovery.conf that Patroni wrote before PostgreSQL 12 stays as it is', async () => {
+  const text = "standby_mode = 'on'\n";
+  await writeFile(join(dataDir, 'recovery.conf'), text);
+  expect(await refreshUpstream(workWith(delayed), emptyServerPlan, 11)).toBe(false);
+  expect(await readFile(join(dataDir, 'recovery.conf'), 'utf8')).toBe(text);
 });
