@@ -11,6 +11,7 @@ import { configOf, type FollowedSlot, followedSlots, isTransient, logicalSlots }
 import { siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 import { pluginObstacle, undecodableWith } from '../view/output-plugins.ts';
+import { lastPublished, wasAskedFor } from '../view/retirement.ts';
 import { templateDatabase } from '../view/templates.ts';
 
 const setting = 'output_plugin_libraries';
@@ -45,19 +46,27 @@ export function pluginProblems(view: View, look: ServerLook): readonly Problem[]
 
 /**
  * `output_plugin_libraries` of a managed server: the configured value, otherwise the present one, with the plugins of declared
- * slots added. Empty if the server lacks the setting or is not known yet, because an older version would not start with it.
+ * slots and of those in their grace period. Empty if the server lacks the setting or is not known yet, because an older version
+ * would not start with it.
  */
 export function listedPlugins(view: View, configured: string | undefined): Readonly<Record<string, string>> {
   const inForce = view.local.look?.settings.outputPlugins ?? null;
-  const declared = declaredPlugins(view);
-  if (inForce === null || declared.length === 0) return {};
+  const needed = neededPlugins(view);
+  if (inForce === null || needed.length === 0) return {};
   const names = configured === undefined ? inForce : namesIn(configured);
-  return { [setting]: listOfNames([...new Set([...names, ...declared, templatePlugin])]) };
+  return { [setting]: listOfNames([...new Set([...names, ...needed, templatePlugin])]) };
 }
 
 function isListedByUs(view: View, plugin: string): boolean {
-  const declared = declaredPlugins(view);
-  return declared.includes(plugin) || (plugin === templatePlugin && declared.length > 0);
+  const needed = neededPlugins(view);
+  return needed.includes(plugin) || (plugin === templatePlugin && needed.length > 0);
+}
+
+/** A slot that has lost its declaration must stay readable during its grace period. */
+function neededPlugins(view: View): readonly string[] {
+  const plugins = new Set(declaredPlugins(view));
+  for (const [name, { plugin }] of lastPublished(view)?.logical ?? []) if (wasAskedFor(view, name)) plugins.add(plugin);
+  return [...plugins].sort();
 }
 
 function declaredPlugins(view: View): readonly string[] {

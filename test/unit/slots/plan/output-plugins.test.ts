@@ -1,12 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
+import type { StatusExtras } from '../../../../src/domain/cluster.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { wantedServerPlan } from '../../../../src/manage/plan/server-plan.ts';
 import { unprintableWith } from '../../../../src/slots/view/output-plugins.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aManagedSelf, managed, withConfig } from '../../../support/lead.ts';
-import { aConfig, holdOf, kindsOf, withLook } from '../../../support/situations.ts';
+import { aConfig, aStatusWith, holdOf, kindsOf, withLook } from '../../../support/situations.ts';
 import { aLogicalReport, aLogicalSlot, aStandbyLook } from '../../../support/turns.ts';
 
 const { plugin } = aLogicalReport();
@@ -101,5 +102,32 @@ describe('the list of a managed server', () => {
 
   test('is not written for a server that does not know it: that would not start', () => {
     expect(listOf(listing(null))).toBeUndefined();
+  });
+});
+
+describe.each(['alpha', 'beta'])('the list of %s after the last declaration is removed', (member) => {
+  const retiring = new Map([['orders', { type: 'logical', sinceWallMs: 0 } as const]]);
+  const listOf = (published: Partial<StatusExtras>, parameters: Readonly<Record<string, string>> = {}) => {
+    const logical = new Map([['orders', aLogicalReport({ plugin: 'wal2json' })]]);
+    const usual = managed(member, {
+      config: aConfig({ slots: new Map() }),
+      self: { managed: aManagedSelf({ parameters }) },
+      look: listing(['pgoutput', 'wal2json']),
+    });
+    const view = { ...usual, memory: { ...usual.memory, lastStatus: aStatusWith({ logical, ...published }) } };
+    return withConfig(wantedServerPlan, view).parameters['output_plugin_libraries'];
+  };
+
+  test.each([
+    ['until the leader publishes the grace period', { declared: ['orders'] }],
+    ['during the grace period', { retiring }],
+  ])('keeps the plugin %s', (_when, published) => {
+    expect(listOf(published)).toBe('pgoutput, wal2json');
+    expect(listOf(published, { output_plugin_libraries: 'pgoutput' })).toBe('pgoutput, wal2json');
+  });
+
+  test('is left to the operator once the slot is gone, or only followed', () => {
+    expect(listOf({ logical: new Map() })).toBeUndefined();
+    expect(listOf({}, { output_plugin_libraries: 'pgoutput' })).toBe('pgoutput');
   });
 });
