@@ -85,8 +85,11 @@ export const slotReasons = {
     readonly at: Lsn;
     readonly needs: Lsn;
   }) => `it predates the slot on the primary: its ${of} ${formatLsn(at)} must reach ${formatLsn(needs)}`,
-  two_phase_at_differs: ({ until }: { readonly until: Lsn }) =>
-    `it lacks the primary's two_phase_at, so a transaction prepared before ${formatLsn(until)} may be lost; its restart position must reach that position`,
+  /** `until` null: the local value is unknown. */
+  two_phase_at_differs: ({ until }: { readonly until: Lsn | null }) =>
+    until === null
+      ? "its two_phase_at cannot be read from its state file, and may differ from the primary's"
+      : `it lacks the primary's two_phase_at, so a transaction prepared before ${formatLsn(until)} may be lost; its restart position must reach that position`,
 
   /** `unknown`: the stored result cannot be read. */
   drill_failed: ({

@@ -161,7 +161,10 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     byItself:
       'This resolves when such transactions have ended and the consumer has advanced. If a restart is allowed, the agent replaces the copy after 10 seconds if it finds such a transaction or the consumer is idle. Otherwise it waits until the restart position has not moved for 5 minutes.',
     toDo: hint`Finish old transactions in \`pg_prepared_xacts\` on the primary and start the consumer, or ${example.allowRestart()}.`,
-    details: ['The agent searches the WAL for such a transaction only if the slot spans at most 1 MiB.'],
+    details: [
+      'The agent searches the WAL for such a transaction only if the slot spans at most 1 MiB.',
+      'Before PostgreSQL 18, a copy that PostgreSQL does not synchronize also has this reason while the agent cannot read `pg_replslot/<slot>/state`.',
+    ],
   },
   drill_failed: {
     means:

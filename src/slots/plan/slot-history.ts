@@ -6,7 +6,7 @@ import type { SlotHistoryEntry } from '../../domain/cluster.ts';
 import type { Unverified } from '../../domain/former-primary.ts';
 import { awaitsAcknowledgement } from '../../domain/loss.ts';
 import { hasReached, type Lsn } from '../../domain/lsn.ts';
-import { codeOf, type ReasonCode, sentenceOf } from '../../domain/reason.ts';
+import { codeOf, type Reason, type ReasonCode, sentenceOf } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { type Gap, invalidationOf, isOnLastCopy, type Undone } from '../../domain/slot.ts';
 import { majorOf, marksConflictsSince } from '../../domain/version.ts';
@@ -81,6 +81,11 @@ const ofFaultyCopies: ReadonlySet<string | null> = new Set<ReasonCode>([
   'wal_missing',
 ]);
 
+function showsFault(reason: Reason): boolean {
+  const isUnread = reason.code === 'two_phase_at_differs' && reason.until === null;
+  return !isUnread && ofFaultyCopies.has(codeOf(reason));
+}
+
 /**
  * The gaps of a promotion: each slot that was not proved usable loses everything after its last known position. A sound copy
  * loses nothing, and has its own record if a checkpoint invalidates it.
@@ -110,7 +115,7 @@ function gapsOfPromotion({ ledger, local: server }: View, look: ServerLook, prom
       const to = local.type === 'logical' ? local.confirmedFlushLsn : null;
       gaps.push({ slot, from, to, why: `it was ahead of the consumer: ${sentenceOf(judged.reason)}` });
     } else if (judged !== undefined && judged.kind !== 'ready' && !isSound(judged)) {
-      const isFaulty = judged.kind === 'lost' || here === null || ofFaultyCopies.has(codeOf(judged.reason));
+      const isFaulty = judged.kind === 'lost' || here === null || showsFault(judged.reason);
       gaps.push({
         slot,
         from,

@@ -58,6 +58,8 @@ function described({ plugin, database, twoPhase, twoPhaseAt }: LogicalSlot | Log
  */
 export function twoPhaseBecause(local: LogicalSlot, onPrimary: Lsn | undefined): Reason | null {
   if (!local.twoPhase || onPrimary === undefined || local.twoPhaseAt === onPrimary) return null;
+  // An unread value may be later than the primary's, except where PostgreSQL 17 has synchronized the slot and left 0.
+  if (local.twoPhaseAt === undefined && !local.synced) return { code: 'two_phase_at_differs', until: null };
   const until = maxKnownLsn(onPrimary, local.twoPhaseAt);
   // Neither slot says where two-phase decoding began.
   if (until === 0n) return null;

@@ -96,6 +96,14 @@ describe('the record of a promotion', () => {
     expect(entry?.lossId).toBeDefined();
   });
 
+  test('a two_phase_at that could not be read proves no loss, unlike one that differs', () => {
+    const isUnproved = (until: bigint | null) => {
+      const view = promoted({ kind: 'not_ready', reason: { code: 'two_phase_at_differs', until } });
+      return lastOf(wantedSlotHistory(view))?.gaps.map((gap) => gap.isUnproved === true);
+    };
+    expect([isUnproved(null), isUnproved(0x2800n)]).toEqual([[true], [false]]);
+  });
+
   test('what a consumer read of the old timeline after the two had parted is no part of the new one', () => {
     const view = promoted({ kind: 'ready' }, []);
     const history = { timeline: 2, switches: [{ timeline: 1, lsn: 0x2800n, reason: 'no recovery target specified' }] };

@@ -95,6 +95,13 @@ describe.each(methods)('%s', (_method, versionNum, synced) => {
     expect(verdictIn(standby(twoPhase, { twoPhase: true, ...slot })) === 'ready').toBe(isReady);
   });
 
+  // PostgreSQL 17 leaves 0 in a slot that it synchronizes. Any other slot may have a later value than the primary's.
+  test.each([0n, 0x2800n])('with an unreadable two_phase_at is ready beyond %s only if synchronized', (twoPhaseAt) => {
+    const view = standby({ twoPhase: true, twoPhaseAt }, { twoPhase: true, restartLsn: 0x2800n });
+    expect(verdictIn(view)).toBe(synced ? 'ready' : 'two_phase_at_differs');
+    for (const kind of ['drop_slot', 'take_turn', 'copy_slots']) expect(kindsOf(view)).not.toContain(kind);
+  });
+
   test('keeps its own two_phase_at under a leader that publishes none', () => {
     expect(verdictIn(standby({ twoPhase: true }, twoPhase))).toBe('ready');
   });

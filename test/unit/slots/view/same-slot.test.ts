@@ -41,7 +41,7 @@ describe('a copy that decodes differently is another slot (S2.1)', () => {
 test.each<[string, Partial<LogicalSlot>, bigint | undefined]>([
   ['the copy has no two_phase', {}, 0x2800n],
   ['the primary publishes none', { twoPhase: true, twoPhaseAt: 0x2800n }, undefined],
-  ['neither slot has one', { twoPhase: true, restartLsn: null }, 0n],
+  ['neither slot has one', { twoPhase: true, synced: true, restartLsn: null }, 0n],
 ])('two_phase_at is no obstacle if %s (S2.1.1)', (_, copy, onPrimary) => {
   expect(twoPhaseBecause(aLogicalSlot(copy), onPrimary)).toBeNull();
 });
