@@ -1,6 +1,7 @@
 import {
   concat,
   defer,
+  EMPTY,
   filter,
   map,
   merge,
@@ -27,6 +28,7 @@ import type { View } from '../turn/view.ts';
 import { execute } from './act/act.ts';
 import { createExecutors } from './act/executors.ts';
 import { type GuardKeeper, guardKeeper } from './act/guard.ts';
+import { withdrawLeftServices } from './act/left-services.ts';
 import { shutDown } from './act/shutdown.ts';
 import type { AgentPorts, AgentSettings } from './agent-ports.ts';
 import { observe } from './observe.ts';
@@ -69,8 +71,9 @@ export function agent(settings: AgentSettings, given: AgentPorts, asked$: Observ
       filter((event) => event.kind === 'outcome'),
     );
     const watched$ = observe(settings, ports, { latest, turns$, news$: running$, outcomes$, recovered$ });
+    const withdrawn$ = settings.self.registerService ? EMPTY : withdrawLeftServices(consul, settings.service, clock);
     return concat(
-      merge(watched$.pipe(takeUntil(stop$)), done$).pipe(
+      merge(merge(watched$, withdrawn$).pipe(takeUntil(stop$)), done$).pipe(
         // The queue scheduler makes sure that an observation is folded completely before one that it caused.
         observeOn(queueScheduler),
         map((learnt) => {

@@ -151,6 +151,11 @@ export function serviceReporter(
   };
 }
 
+/** Whether slotkeeper has registered the service with this ID, and not Patroni or an operator. */
+export async function hasOwnRoleCheck(consul: ConsulPort, id: string, signal: AbortSignal): Promise<boolean> {
+  return (await consul.localCheckIds(signal)).includes(roleCheckId(id));
+}
+
 /** Removes the service that routes clients to this member. */
 export async function withdrawRouting(
   consul: ConsulPort,
