@@ -57,7 +57,7 @@ export async function localData(host: Host, primary: Primary, isReplaced: boolea
   const isRunning = (await postmasterPid(directory)) !== null;
   const isBackup = !isRunning && (await isUnstartedBackup(directory));
   if (disk.isCopy && !isRunning && !isBackup)
-    return { kind: 'rewound', isLeftBehind: await isLeftBehindByRewind(host, primary) };
+    return { kind: 'rewound', isLeftBehind: !isReplaced && (await isLeftBehindByRewind(host, primary)) };
   const replayed = isRunning ? ((await ports.server.look(stop).catch(() => null))?.replayedLsn ?? null) : null;
   const hasArchive = (await configured(host)).restore_command !== '';
   const relation = await onPrimary(host, primary.address, (connection) =>
