@@ -1,7 +1,7 @@
 import type { ConsumerLogin, LoadedHba, LoginRefusal } from './consumer-login.ts';
 import type { DrillRecords } from './last-drill.ts';
 import type { SenderCounts } from './senders.ts';
-import type { Lsn } from './lsn.ts';
+import { hasReached, type Lsn, maxKnownLsn } from './lsn.ts';
 import type { PromotionObstacle } from './promotion-obstacle.ts';
 import type { PublicationCheck } from './publications.ts';
 import type { Slot } from './slot.ts';
@@ -270,14 +270,12 @@ export function positionOf(look: ServerLook): Lsn | null {
 
 /** The end of the WAL that this server has, replayed or not: what Patroni calls a member's `xlog_location`. */
 export function furthestOf({ role, currentLsn, receivedLsn, replayedLsn }: ServerLook): Lsn | null {
-  if (role === 'primary') return currentLsn;
-  if (receivedLsn === null || replayedLsn === null) return receivedLsn ?? replayedLsn;
-  return receivedLsn > replayedLsn ? receivedLsn : replayedLsn;
+  return role === 'primary' ? currentLsn : maxKnownLsn(receivedLsn, replayedLsn);
 }
 
 /** Whether a standby has replayed its WAL up to this position. If its replay position is unknown, it has not. */
 export function hasReplayedTo({ replayedLsn }: ServerLook, position: Lsn): boolean {
-  return replayedLsn !== null && replayedLsn >= position;
+  return hasReached(replayedLsn, position);
 }
 
 /** Whether a standby has received WAL between two looks. */

@@ -6,9 +6,9 @@ import { withinStreamLag } from '../../cluster/standby-lag.ts';
 import { mayLackCommits, synchronyIn } from '../../cluster/sync.ts';
 import { leaderName } from '../../domain/cluster.ts';
 import { lagBehind } from '../../domain/lag.ts';
-import { type Lsn, maxKnownLsn, maxLsn } from '../../domain/lsn.ts';
+import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import { codeOf, type Reason, type ReasonCode } from '../../domain/reason.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import { furthestOf, type ServerLook } from '../../domain/server.ts';
 import { invalidationOf, isUnready, type SlotVerdict } from '../../domain/slot.ts';
 import { endOfTimeline } from '../../domain/timeline-end.ts';
 import { isTakenByAnother } from '../../slots/plan/leader-key.ts';
@@ -83,7 +83,7 @@ export function requestedCandidate(view: View): string | null {
 
 /** A standby's position. What it has received counts, since the promotion replays it first. 0 = unknown, which ranks last. */
 export function furthest(look: ServerLook): Lsn {
-  return maxKnownLsn(0n, look.receivedLsn, look.replayedLsn);
+  return furthestOf(look) ?? 0n;
 }
 
 /**
