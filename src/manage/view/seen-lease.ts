@@ -55,7 +55,10 @@ export function seenAfterTime(view: View): SeenLease {
   return { ...seen, hasConsented: isDue && !isBoundByFailsafe(view) };
 }
 
-/** Whether this member has agreed that the leader continues without Consul, or an earlier run of its agent may have. */
+/**
+ * In failsafe mode, members agree that the leader continues without Consul. This member is bound while its agreement lasts, and
+ * also just after a restart, because the agent does not know what its earlier run has agreed to.
+ */
 function isBoundByFailsafe(view: View): boolean {
   return acceptanceOf(view) !== null || boundByEarlierRun(view) !== null;
 }
