@@ -1,7 +1,8 @@
 import { listed } from '../../base/listed.ts';
 import { sizeText } from '../../base/size.ts';
 import { configIn } from '../../cluster/config.ts';
-import { currentStatus, downstreamOf } from '../../cluster/members.ts';
+import { serversIn } from '../../cluster/known-servers.ts';
+import { currentStatus, downstreamOf, promotesItself } from '../../cluster/members.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import { outlookOf } from '../../cluster/outlook.ts';
 import { isHarmless } from '../../cluster/slot-outlook.ts';
@@ -41,6 +42,7 @@ export function restartAdvice(keys: ClusterKeys, name: string): RestartAdvice {
       ? { may: 'at_a_cost', why: 'it is the leader and no standby can take over, so writes stop meanwhile' }
       : { may: 'no', why: 'it is the leader; switch over first' };
   }
+  if (mayStartAsPrimary(keys, name)) return { may: 'no', why: 'it may start as a second primary' };
   const busy = whoRestarts(keys, name);
   if (busy !== null) return { may: 'no', why: `${busy} is restarting now` };
   const costs = [...commitsWait(keys, name), ...failoverCosts(keys, name), ...othersWait(keys, name)];
@@ -52,6 +54,11 @@ const words = { yes: 'safe now', at_a_cost: 'possible, but', no: 'not now:' };
 /** The advice in words, e.g. `possible, but no standby can take over meanwhile`. */
 export function sayRestart({ may, why }: RestartAdvice): string {
   return why === null ? words[may] : `${words[may]} ${why}`;
+}
+
+/** A managing agent starts its server as a standby. Any other server starts as its data says. */
+function mayStartAsPrimary(keys: ClusterKeys, name: string): boolean {
+  return !promotesItself(keys) && serversIn(keys).some((server) => server.name === name && server.role !== 'standby');
 }
 
 function whoRestarts({ restartTurn, members }: ClusterKeys, name: string): string | null {
