@@ -10,8 +10,8 @@
 
 import { listed } from '../base/listed.ts';
 import { onceForEach } from '../base/once.ts';
-import type { ClusterKeys, SlotHistoryEntry } from '../domain/cluster.ts';
-import { awaitsAcknowledgement, isProved } from '../domain/loss.ts';
+import type { ClusterKeys, LostSlot, SlotHistoryEntry } from '../domain/cluster.ts';
+import { awaitsAcknowledgement, droppedOnPrimary, isProved } from '../domain/loss.ts';
 import { formatLsn } from '../domain/lsn.ts';
 import { afterGap } from '../domain/runbook/after-loss.ts';
 import { type Gap, tableSyncSlotPattern } from '../domain/slot.ts';
@@ -64,6 +64,22 @@ export const unacknowledgedLosses = onceForEach((keys: ClusterKeys): readonly Lo
       return id === undefined ? [] : lossesOf(entry).map((gap) => ({ ...gap, id }));
     });
 });
+
+/** The ID that acknowledges all gaps of this slot; null = none awaits that. */
+export function newestLossOf(keys: ClusterKeys, slot: string): number | null {
+  return unacknowledgedLosses(keys).findLast((loss) => loss.slot === slot)?.id ?? null;
+}
+
+/**
+ * Whether somebody has dropped this slot, and has acknowledged that. For another loss an acknowledgement does not show that the slot
+ * is unwanted, because it may be meant for another slot of the same failover.
+ */
+export function isDropAcknowledged(keys: ClusterKeys | null, slot: string, { from, why }: LostSlot): boolean {
+  if (why !== droppedOnPrimary) return false;
+  const entries = withAcknowledgement(keys?.slotHistory?.value ?? [], keys);
+  const record = entries.findLast(({ gaps }) => gaps.some((gap) => gap.slot === slot && gap.from === from));
+  return record?.isAcknowledged === true;
+}
 
 /** One concern for all of them. A slot that is still lost has its own, with the steps that must come first. */
 export function lossConcerns(keys: ClusterKeys): readonly Concern[] {

@@ -3,6 +3,9 @@ import type { SlotHistoryEntry } from './cluster.ts';
 import { maxLsn, minLsn } from './lsn.ts';
 import type { Gap } from './slot.ts';
 
+/** `LostSlot.why` of a declared slot that somebody has dropped. The drop of an undeclared slot is no loss. */
+export const droppedOnPrimary = 'it was dropped on the primary';
+
 /** Whether there is evidence that the slot cannot deliver this range. */
 export function isProved({ isGuess, isUnproved }: Gap): boolean {
   return isGuess !== true && isUnproved !== true;

@@ -1,7 +1,7 @@
 import { shell } from '../../base/command.ts';
 import { listed } from '../../base/listed.ts';
 import { mostNames } from '../../cluster/concern.ts';
-import { type Loss, slotsOf, unacknowledgedLosses } from '../../cluster/losses.ts';
+import { type Loss, newestLossOf, slotsOf, unacknowledgedLosses } from '../../cluster/losses.ts';
 import type { AccessOptions } from '../../config/cluster-access.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import { NewerFormatError } from '../../domain/stored-format.ts';
@@ -49,9 +49,9 @@ export function lossesUpTo(keys: ClusterKeys, id: string): readonly Loss[] {
 
 /** The last step after the repair of a lost slot; empty if its loss is acknowledged. */
 export function acknowledgementLines(keys: ClusterKeys, slot: string): readonly string[] {
-  const loss = unacknowledgedLosses(keys).findLast((each) => each.slot === slot);
-  if (loss === undefined) return [];
-  return [`The health reports the gap until you run ${shell`slotkeeper acknowledge-loss ${loss.id}`.text}`];
+  const id = newestLossOf(keys, slot);
+  if (id === null) return [];
+  return [`The health reports the gap until you run ${shell`slotkeeper acknowledge-loss ${id}`.text}`];
 }
 
 function namesOf(losses: readonly Loss[]): string {

@@ -61,7 +61,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
       'A change made after a snapshot but before the slot exists reaches neither, hence the order. A change made between the new slot and the snapshot is in both, so the consumer must tolerate duplicates.',
       'A subscription does not tolerate them. Set its `slot_name` to `NONE`, drop it, empty its tables, and create it again on the new slot with `create_slot = false`.',
       'The command applies to this one loss, and the new slot does not have `two_phase` set. `failover_slots.recreate_lost: true` recreates every lost declared slot, now and in the future. Their consumers then continue past the gap without an error.',
-      'A loss is reported while the slot is declared or remains invalidated on the primary, and otherwise for 24 hours. Dropping a declared slot is a new loss. The gap stays in `slotkeeper slots --history`.',
+      'A loss is reported while the slot is declared or remains invalidated on the primary, and otherwise for 24 hours. Dropping a declared slot is a new loss, whose report ends once it is acknowledged and the declaration is removed. The gap stays in `slotkeeper slots --history`.',
     ],
   },
   far_behind: {

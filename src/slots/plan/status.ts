@@ -17,6 +17,7 @@
 import { equal } from '../../base/equal.ts';
 import { onceForEach, onceForEachPair } from '../../base/once.ts';
 import { withFields } from '../../base/with-fields.ts';
+import { isDropAcknowledged } from '../../cluster/losses.ts';
 import { memberSlotIn, serviceNamesReport } from '../../cluster/names.ts';
 import { isCompactStatusWanted } from '../../cluster/status-format.ts';
 import {
@@ -29,6 +30,7 @@ import {
   type StatusExtras,
 } from '../../domain/cluster.ts';
 import { remainsOf } from '../../domain/local.ts';
+import { droppedOnPrimary } from '../../domain/loss.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import type { RemoteReport } from '../../domain/remote-slots.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
@@ -228,7 +230,7 @@ function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> 
     // A slot dropped on the remote primary counts as dropped on purpose, although its copy is still here.
     if (isToldOfRemote(view, look) && isSameServer && !isDeclared(name)) continue;
     // A slot that is being created under that name is another one.
-    if (isSameServer && look.role === 'primary' && !isDeclared(name) && why === dropped) continue;
+    if (isSameServer && look.role === 'primary' && !isDeclared(name) && why === droppedOnPrimary) continue;
     lost.set(name, { from: isSameServer ? from : lostFrom(from, beginning), why, atWallMs: view.nowWallMs });
   }
   for (const [name, position] of before.extras?.unprotected ?? []) {
@@ -242,7 +244,8 @@ function lostSlots(view: View, look: ServerLook): ReadonlyMap<string, LostSlot> 
   }
   for (const [name, entry] of before.extras?.lost ?? []) {
     if (present.has(name)) continue;
-    if (isDeclared(name) || view.nowWallMs - entry.atWallMs < lostShownMs) lost.set(name, entry);
+    const isOver = view.nowWallMs - entry.atWallMs >= lostShownMs || isDropAcknowledged(view.consul.keys, name, entry);
+    if (isDeclared(name) || !isOver) lost.set(name, entry);
   }
   return lost;
 }
@@ -288,7 +291,6 @@ function lostSinceLedger(view: View, look: ServerLook): ReadonlyMap<string, Lost
   return lost;
 }
 
-const dropped = 'it was dropped on the primary';
 const remoteLacks = 'the remote primary no longer has it';
 
 function lossOf(look: ServerLook, name: string, isSameServer: boolean): string {
@@ -296,7 +298,7 @@ function lossOf(look: ServerLook, name: string, isSameServer: boolean): string {
   const slot = findSlot(look, name);
   const invalidation = slot?.type === 'logical' ? invalidationOf(slot) : null;
   if (invalidation !== null) return `PostgreSQL invalidated it: ${invalidation}`;
-  return isSameServer ? dropped : 'it was not on the server that was promoted';
+  return isSameServer ? droppedOnPrimary : 'it was not on the server that was promoted';
 }
 
 /** How often `status` confirms that an idle remote primary still answers. */

@@ -107,6 +107,21 @@ describe('hints that drop a slot or end a transaction, with ha: observe', () => 
     });
   });
 
+  test('a slot was dropped on purpose, before its declaration was removed', async () => {
+    await declare('retired');
+    await untilCopied(cluster(), 'retired');
+    await eventually(() => alpha().server.query(`select pg_drop_replication_slot('retired')`), { what: 'the drop' });
+    await untilLost(cluster(), 'retired');
+    delete declared['retired'];
+    await configureWith(cluster(), declared);
+    await followHint(cluster(), {
+      steps: ['acknowledgeLoss'],
+      at: 'alpha',
+      subject: 'lost slot',
+      afterwards: () => untilSlots(beta().server, { lacks: ['retired'] }),
+    });
+  });
+
   test('slot_waits_for_transaction: the statement ends that transaction, and no later one of its session', async () => {
     await alpha().server.withClient(async (client) => {
       await client.query('begin; select pg_current_xact_id()');

@@ -63,6 +63,26 @@ describe('a lost slot without a copy', () => {
   });
 });
 
+describe.for([
+  ['with a copy', aHolder()],
+  ['without a copy', {}],
+] as const)('a slot that somebody has dropped, %s,', ([, beta]) => {
+  const why = 'it was dropped on the primary';
+  const gaps = [{ slot: 'orders', from: 0x3000n, to: null, why }];
+  const keys = keysWith(
+    { alpha: {}, beta },
+    {
+      status: statusKey({ lost: new Map([['orders', { from: 0x3000n, why, atWallMs: 0 }]]), logical: new Map() }),
+      slotHistory: aKey([{ timeline: 1, leader: 'alpha', timestamp: '', slots: [], gaps, lossId: 7 }]),
+    },
+  );
+
+  test('has a hint that says how to end the report', () => {
+    expect(hintIn(keys)).toContain('on purpose, remove any declaration of it, and run `slotkeeper acknowledge-loss 7`');
+    expect(hintIn({ ...keys, acknowledgedLoss: aKey('7') })).toContain('on purpose, remove any declaration of it. ');
+  });
+});
+
 describe('a lost slot with a copy', () => {
   test('is critical, and names the standby that has the copy, even if another has more WAL', () => {
     const keys = keysWith({ alpha: {}, beta: aHolder({}, { replicationState: null }), gamma: {} });

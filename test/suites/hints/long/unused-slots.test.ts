@@ -71,6 +71,7 @@ describe('hints that drop an unused slot, with ha: observe', () => {
       steps: ['recreateUnknownSlot', 'dropOnPrimary'],
       at: 'alpha',
       subject: 'lost slot',
+      runbook: { code: 'changes_lost', values: { slot: 'lost' } },
       first: () => undeclare('lost'),
       afterwards: () => untilForgotten(cluster(), 'lost'),
     });

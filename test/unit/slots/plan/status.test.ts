@@ -240,6 +240,33 @@ describe('which slots are lost', () => {
       'orders',
     ]);
   });
+
+  describe('whose gap is recorded', () => {
+    const dropped = 'it was dropped on the primary';
+    const lostWith = (slot: string, why: string, isAcknowledged: boolean): readonly string[] => {
+      const { nowWallMs } = aView('alpha');
+      const lost = new Map([[slot, { from: 1n, why, atWallMs: nowWallMs }]]);
+      const gaps = [{ slot, from: 1n, to: null, why }];
+      const entry = { timeline: 1, leader: 'alpha', timestamp: '', slots: [], gaps, lossId: 7 };
+      const view = withLook('alpha', gone, { config: aConfig(), ...atTerm(30, 1, { logical: new Map(), lost }) });
+      const keys = {
+        ...view.consul.keys!,
+        slotHistory: aKey([entry]),
+        acknowledgedLoss: isAcknowledged ? aKey('7') : null,
+      };
+      return Object.keys(lostIn({ ...view, consul: { ...view.consul, keys } }));
+    };
+
+    test('a dropped slot is not lost any more once that is acknowledged and it is not declared', () => {
+      expect(lostWith('retired', dropped, true)).toEqual([]);
+      expect(lostWith('retired', dropped, false)).toEqual(['retired']);
+      expect(lostWith('orders', dropped, true)).toEqual(['orders']);
+    });
+
+    test('a slot that a failover lost stays lost although that is acknowledged', () => {
+      expect(lostWith('undeclared', 'it was not on the server that was promoted', true)).toEqual(['undeclared']);
+    });
+  });
 });
 
 describe('how soon a change of the status is written', () => {
