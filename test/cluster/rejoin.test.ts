@@ -1,7 +1,7 @@
 import { appendFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { makeOwned, writeOwned } from '../sandbox/base-backup.ts';
+import { emptyFolder, makeOwned, writeOwned } from '../sandbox/base-backup.ts';
 import { timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
 import {
@@ -86,5 +86,19 @@ describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, ()
     await application.writer.stop();
     const inserts = `select from pg_logical_slot_peek_binary_changes('idle', null, null, 'proto_version', '1', 'publication_names', 'orders') where get_byte(data, 0) = ascii('I')`;
     expect((await server.query(inserts)).length).toBe((await server.query('select from orders')).length);
+  });
+
+  test("a host without data does not stream under the primary's former name", async () => {
+    const [primary, { server }] = [member('gamma').server, member('beta')];
+    const [former] = await primary.query<{ primary_conninfo: string }>('show primary_conninfo');
+    const conninfo = `${former!.primary_conninfo} application_name=standby_c`;
+    await primary.query(`alter system set primary_conninfo = $$${conninfo}$$`);
+    await server.stop();
+    await emptyFolder(server.dataDir);
+    expect((await runCommand(member('beta'), ['rejoin'])).output).toContain('beta is prepared as a standby');
+    await server.start();
+    expect(await server.query('show primary_conninfo')).toEqual([
+      { primary_conninfo: expect.stringMatching(/application_name='?beta\b/) as string },
+    ]);
   });
 });

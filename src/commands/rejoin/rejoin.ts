@@ -28,9 +28,10 @@ import { isLeftBehindByRewind, localData, refuseLocalPrimary } from './postgres/
 import { findPrimary, type Primary } from './postgres/primary.ts';
 import { installSlots, type Replacement, rewind, takeBaseBackup } from './postgres/replace-data.ts';
 import { expectRewindGrants } from './postgres/rewind-grants.ts';
-import { chooseStream, reserveSlot, type Stream } from './postgres/stream.ts';
+import { asynchronousWarning, chooseStream, reserveSlot, type Stream } from './postgres/stream.ts';
 import { untilStreaming } from './postgres/until-streaming.ts';
 import { discardedText, stepText } from './rejoin-words.ts';
+import type { StreamSettings } from './stream-settings.ts';
 
 export interface RejoinOptions extends HostOptions {
   readonly rebuild: boolean;
@@ -84,9 +85,11 @@ async function rejoinOn(host: Host, options: RejoinOptions, terminal: Terminal):
     throw new Error(`${name} was not changed`);
   const display = progressDisplay(options.json ? { ...terminal, columns: null } : terminal);
   const discarded = 'discarded' in step ? step.discarded : null;
-  const slot = await follow(step, { host, primary, stream, discarded, show: display }, hasData);
-  await untilStreaming(host, primary, slot);
+  const settings = await follow(step, { host, primary, stream, discarded, show: display }, hasData);
+  await untilStreaming(host, primary, settings.primary_slot_name);
   say(`${name} streams from ${primary.name}.`);
+  const warning = asynchronousWarning(settings, primary);
+  if (warning !== null) terminal.err(`slotkeeper: warning: ${warning}`);
   if ((await namesIn(work.place.walSpool)).length > 0)
     terminal.err(`slotkeeper: warning: ${work.place.walSpool} holds WAL that this server had not archived`);
   const slots = await slotsOnceVerified(host, primary);
@@ -100,8 +103,8 @@ async function rejoinOn(host: Host, options: RejoinOptions, terminal: Terminal):
   report(slots);
 }
 
-/** Resolves to the name of the server's physical slot. */
-async function follow(step: Possible, replacement: Replacement, hadData: boolean): Promise<string> {
+/** Resolves to the settings with which the server streams. */
+async function follow(step: Possible, replacement: Replacement, hadData: boolean): Promise<StreamSettings> {
   const { host, primary } = replacement;
   const { work, config } = host;
   const { directory } = work.place;
@@ -110,24 +113,25 @@ async function follow(step: Possible, replacement: Replacement, hadData: boolean
   let { settings } = replacement.stream;
   if (hadData) await reserveSlot(host, primary, settings.primary_slot_name);
   if (step.kind === 'rewind' || step.kind === 'base_backup') {
-    const hasOwnFiles = hadData || (await keptLayout(work)) !== null || work.place.configDir !== directory.root;
+    const isKept = hadData || (await keptLayout(work)) !== null;
+    const hasOwnFiles = isKept || work.place.configDir !== directory.root;
     await replaceData(step.kind, replacement, hadData);
     if (!hasOwnFiles) await adoptConfiguration(host, primary);
-    // An interrupted run has kept the server's own settings, which are back now.
-    if (!hadData) ({ settings } = await chooseStream(host, primary, await configured(host)));
+    // An interrupted run has kept the server's own settings, which are back now. Otherwise some are the primary's.
+    if (!hadData) ({ settings } = await chooseStream(host, primary, await configured(host), !isKept));
     if (!hadData) await reserveSlot(host, primary, settings.primary_slot_name);
     if (start.kind === 'unknown') start = await howItStarts(work, control);
   }
   await writeSettings(host, { ...settings });
   if ((await postmasterPid(directory)) !== null) {
     await reloadPostmaster(directory);
-    return settings.primary_slot_name;
+    return settings;
   }
   await removeRecoveryTarget(host);
   await signalStandby(directory, await majorOf(work));
   await installSlots(host, primary);
   await startServer(host, start);
-  return settings.primary_slot_name;
+  return settings;
 }
 
 async function replaceData(how: 'rewind' | 'base_backup', replacement: Replacement, hadData: boolean): Promise<void> {

@@ -27,17 +27,32 @@ interface Naming {
   readonly member: string;
   readonly conninfo: string;
   readonly clusterName: string;
+  /** Whether these settings may have come with a copy of the primary. */
+  readonly mayBeCopied: boolean;
   /** The primary's `synchronous_standby_names`. */
   readonly awaitedNames: string;
 }
 
-/** The server's `application_name`. One that it has already stays, because commits may wait for that name. */
-export function nameFor({ member, conninfo, clusterName, awaitedNames }: Naming, keys: ClusterKeys): string {
+/** The server's `application_name`. One that is its own stays, because commits may wait for that name on any member. */
+export function nameFor(
+  { member, conninfo, clusterName, mayBeCopied, awaitedNames }: Naming,
+  keys: ClusterKeys,
+): string {
   const given = settingsOf(conninfo)?.get('application_name') ?? '';
-  if (given !== '') return keys.members.has(given) ? member : given;
-  const implied = clusterName === '' ? 'walreceiver' : clusterName;
-  const awaited = awaitedNames.toLowerCase().split(/[\s,()"]+/);
-  return awaited.includes(implied.toLowerCase()) ? implied : member;
+  if (keys.members.has(given)) return member;
+  if (given !== '' && !mayBeCopied) return given;
+  const present = [given, clusterName].find((name) => name !== '') ?? 'walreceiver';
+  return wordsOf(awaitedNames).includes(present.toLowerCase()) ? present : member;
+}
+
+/** Whether the primary waits for synchronous standbys, and a standby of this name cannot be one of them. */
+export function isLeftOut(name: string, awaitedNames: string): boolean {
+  const words = wordsOf(awaitedNames);
+  return awaitedNames !== '' && !words.includes('*') && !words.includes(name.toLowerCase());
+}
+
+function wordsOf(awaitedNames: string): readonly string[] {
+  return awaitedNames.toLowerCase().split(/[\s,()"]+/);
 }
 
 /** The configured slot, unless it came with a copy of another member. Without one, a slot may be declared under the `streamName`. */

@@ -2,7 +2,7 @@
 
 import { describeError } from '../../../base/errors.ts';
 import { sslOptions } from '../../../postgres/connection/ssl-options.ts';
-import { conninfoOf } from '../../../postgres/connection/conninfo.ts';
+import { conninfoOf, settingsOf } from '../../../postgres/connection/conninfo.ts';
 import { unless } from '../../../postgres/connection/expected-error.ts';
 import { sqlstate } from '../../../postgres/connection/sqlstate.ts';
 import { exists } from '../../../postgres/files/exists.ts';
@@ -13,7 +13,7 @@ import { createPhysicalSlot, dropInvalidated } from '../../../slots/postgres/act
 import { replication, type StreamLogin, streamLoginOf, tryLogin } from '../../doctor/failover/stream-login.ts';
 import type { Host } from '../../host/host-command.ts';
 import type { Configured } from '../../host/host-settings.ts';
-import { nameFor, repointed, slotFor, type StreamSettings } from '../stream-settings.ts';
+import { isLeftOut, nameFor, repointed, slotFor, type StreamSettings } from '../stream-settings.ts';
 import { onPrimary, type Primary } from './primary.ts';
 
 export interface Stream {
@@ -28,7 +28,12 @@ export interface Stream {
  * The server keeps its own `primary_conninfo`. Without one it takes the first that the primary accepts: by the agent's replication
  * role, as the primary did while it was a standby, or by the agent's own role.
  */
-export async function chooseStream(host: Host, primary: Primary, own: Configured | null): Promise<Stream> {
+export async function chooseStream(
+  host: Host,
+  primary: Primary,
+  own: Configured | null,
+  mayBeCopied = false,
+): Promise<Stream> {
   const { config, keys, work } = host;
   const { name: member } = config;
   const ownConninfo = own?.primary_conninfo ?? '';
@@ -36,6 +41,7 @@ export async function chooseStream(host: Host, primary: Primary, own: Configured
     member,
     conninfo: ownConninfo,
     clusterName: own?.cluster_name ?? '',
+    mayBeCopied,
     awaitedNames: primary.synchronousNames,
   };
   const name = nameFor(naming, keys);
@@ -77,6 +83,13 @@ async function withTrial({ work, stop }: Host, primary: Primary, settings: Strea
     role: { user, password, passfile, ssl },
     refusal: failure === null ? null : describeError(failure),
   };
+}
+
+/** Null = the primary has no synchronous standbys, or this server can be one. */
+export function asynchronousWarning({ primary_conninfo }: StreamSettings, primary: Primary): string | null {
+  const name = settingsOf(primary_conninfo)?.get('application_name') ?? '';
+  if (!isLeftOut(name, primary.synchronousNames)) return null;
+  return `this standby is asynchronous: synchronous_standby_names on ${primary.name} does not list its application_name ${name}`;
 }
 
 /** From now on the primary keeps the WAL that the server needs. */

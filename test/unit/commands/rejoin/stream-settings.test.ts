@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { withSettings } from '../../../../src/commands/host/host-settings.ts';
-import { nameFor, repointed, slotFor } from '../../../../src/commands/rejoin/stream-settings.ts';
+import { isLeftOut, nameFor, repointed, slotFor } from '../../../../src/commands/rejoin/stream-settings.ts';
 import { someKeys } from '../../../support/turns.ts';
 
 const node2 = { host: 'node2', port: 5433 };
@@ -37,9 +37,29 @@ test.each([
 ])(
   'with %s, cluster_name "%s" and synchronous standbys "%s", the new name is %s',
   (conninfo, clusterName, awaitedNames, name) => {
-    expect(nameFor({ member: 'beta', conninfo, clusterName, awaitedNames }, someKeys())).toBe(name);
+    expect(nameFor({ member: 'beta', conninfo, clusterName, mayBeCopied: false, awaitedNames }, someKeys())).toBe(name);
   },
 );
+
+test.each([
+  ['', 'beta'],
+  ['FIRST 1 (standby_c, beta)', 'beta'],
+  ['ANY 1 (standby_a)', 'standby_a'],
+])('with a name that came with a copy and synchronous standbys "%s", the new name is %s', (awaitedNames, name) => {
+  const conninfo = 'host=old application_name=standby_a';
+  expect(nameFor({ member: 'beta', conninfo, clusterName: '', mayBeCopied: true, awaitedNames }, someKeys())).toBe(
+    name,
+  );
+});
+
+test.each([
+  ['', false],
+  ['*', false],
+  ['ANY 1 (gamma, "Beta")', false],
+  ['FIRST 1 (gamma)', true],
+])('synchronous standbys "%s" leave out beta: %s', (awaitedNames, expected) => {
+  expect(isLeftOut('beta', awaitedNames)).toBe(expected);
+});
 
 test.each([
   ['', 'beta'],
