@@ -410,6 +410,9 @@ export function withStanding(view: View): View {
   const look = freshLook(view.local);
   const followed = followedSlots(view);
   if (look?.role !== 'standby' || followed === null) return view;
+  // A restarted agent gives up its member key before the leader key. Without that key no link to the primary can be verified.
+  const { keys } = view.consul;
+  if (keys?.members.has(leaderName(keys) ?? '') !== true) return view;
   // A look during a promotion can show the old role with the new timeline. Its verdicts are not those from before the promotion.
   const timeline = currentStatus(view.consul.keys)?.extras?.timeline ?? look.timeline;
   if (look.receiver === null && look.timeline > timeline) return view;

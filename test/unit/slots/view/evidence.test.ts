@@ -53,6 +53,13 @@ describe('the evidence that a copy decodes', () => {
     expect(missingSlots(withCopy(unread, { walOnDisk: false })).size).toBe(1);
   });
 
+  test('the last verdict outlives a leader whose member key is deleted before its leader key', () => {
+    const view = after(aView('beta'), [{ kind: 'tick' }]);
+    const members = new Map([...view.consul.keys!.members].filter(([name]) => name !== 'alpha'));
+    const left = leaderless(after(view, [{ kind: 'keys', keys: { ...view.consul.keys!, members } }]));
+    expect(codeOf(left.memory.asStandby!)).toBe('ready');
+  });
+
   test('a refused session takes ready away, but is no evidence against the copy', () => {
     const full = { message: 'too many clients already', sqlstate: '53300', trouble: 'refused' } as const;
     const view = after(aView('beta'), Array(3).fill(failed(advance, full)), 3_000);
