@@ -1,8 +1,9 @@
-import type { ClusterKeys } from '../domain/cluster.ts';
+import { type ClusterKeys, leaderName } from '../domain/cluster.ts';
 import { type CommitRule, noRule, promiseOf } from '../domain/commit-rule.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { FoundData, ListedData, SyncState } from '../domain/lead.ts';
 import type { Reason } from '../domain/reason.ts';
+import { confirmsCommits } from '../domain/service.ts';
 
 type Keys = Pick<ClusterKeys, 'sync' | 'config'> | null;
 
@@ -37,6 +38,13 @@ export function syncLeaderIn(keys: Keys): string | null {
 export function standbysUnder(keys: Keys, leader: string | null): readonly string[] {
   const state = syncStateIn(keys);
   return leader !== null && state?.leader === leader ? state.standbys : [];
+}
+
+/** Whether the primary reports that commits wait for this standby, by a list that slotkeeper does not maintain. */
+export function isListedByHand(keys: ClusterKeys, name: string): boolean {
+  const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;
+  const role = roles?.get(keys.members.get(name)?.value?.extras?.primarySlotName ?? name) ?? roles?.get(name);
+  return confirmsCommits(role);
 }
 
 /** What the key is known to promise about the commits of this leader. */

@@ -8,10 +8,9 @@ import { outlookOf } from '../../cluster/outlook.ts';
 import { isHarmless } from '../../cluster/slot-outlook.ts';
 import { isRebuilding } from '../../cluster/rebuilding-members.ts';
 import { promotedIn, splitIn } from '../../cluster/split.ts';
-import { standbysUnder, synchronyIn, syncLeaderIn } from '../../cluster/sync.ts';
+import { isListedByHand, standbysUnder, synchronyIn, syncLeaderIn } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { sentenceOf } from '../../domain/reason.ts';
-import { confirmsCommits } from '../../domain/service.ts';
 import type { View } from '../../turn/view.ts';
 
 /** Whether a server may be restarted now: without a cost, at the stated cost, or not. */
@@ -81,12 +80,6 @@ function commitsWait(keys: ClusterKeys, name: string): readonly string[] {
   return [
     lead.synchronousModeStrict && standbys.length === 1 ? 'commits block meanwhile' : 'commits wait for a moment',
   ];
-}
-
-function isListedByHand(keys: ClusterKeys, name: string): boolean {
-  const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;
-  const role = roles?.get(keys.members.get(name)?.value?.extras?.primarySlotName ?? name) ?? roles?.get(name);
-  return confirmsCommits(role);
 }
 
 function failoverCosts(keys: ClusterKeys, name: string): readonly string[] {

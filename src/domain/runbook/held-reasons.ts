@@ -169,8 +169,12 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
     toDo: 'Upgrade the standby, or the primary.',
   },
   no_other_replica: {
-    means: 'This is the only standby in service. It is not restarted until another standby can serve reads.',
-    toDo: 'Start the other standbys.',
+    means:
+      'This is the only standby in service. Its restart waits up to a minute for another one, and without a limit if commits wait for this standby.',
+    toDo: 'Start the other standbys, and forget the members that are gone for good.',
+    details: [
+      'With `failover_slots.restart: allow` the wait always ends after a minute. Commits then stop during the restart.',
+    ],
   },
   no_leader_url: {
     means: 'The leader has not published its address.',

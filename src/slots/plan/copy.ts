@@ -1,6 +1,9 @@
 import { backoffMs, fractionOf } from '../../base/backoff.ts';
+import { missingMembersIn } from '../../cluster/roster.ts';
+import { isListedByHand } from '../../cluster/sync.ts';
 import type { Action } from '../../domain/action.ts';
-import { leaderName, noKeys } from '../../domain/cluster.ts';
+import { type ClusterKeys, leaderName, noKeys } from '../../domain/cluster.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
 import { hasReached } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -127,7 +130,7 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
   if (look.settings.primarySlotName === '') return { code: 'no_primary_slot_name' };
   if (!look.settings.hotStandbyFeedback) return { code: 'feedback_not_on' };
   if (look.replayPaused) return { code: 'replay_paused' };
-  const others = withoutOtherReplica(view);
+  const others = withoutOtherReplica(view, view.consul.keys ?? noKeys, config);
   if (others !== null) return others;
   const primary =
     view.consul.keys?.members.get(leaderName(view.consul.keys) ?? '')?.value?.extras?.serverVersionNum ?? null;
@@ -139,17 +142,19 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
 
 /**
  * If the scope has other replicas, one of them must run while this one restarts. The wait is limited: a slot that no standby has
- * is worse than a minute without replicas.
+ * is worse than a minute without replicas. Stopped commits are worse still, so those need the operator's `restart: allow`.
  */
-function withoutOtherReplica(view: View): Reason | null {
-  if (view.nowMs - view.memory.missing.sinceMs >= replicaTimeoutMs) return null;
-  const others = [...(view.consul.keys?.members ?? [])].filter(
-    ([name, { value }]) => name !== view.self.name && value?.role === 'replica',
-  );
-  const isInService = others.some(([, { value, session }]) => session !== null && value?.state === 'running');
-  if (others.length === 0 || isInService) return null;
-  const states = new Map(others.map(([name, { value }]) => [name, value?.state ?? 'unknown']));
-  return { code: 'no_other_replica', states };
+function withoutOtherReplica(view: View, keys: ClusterKeys, config: DynamicConfig): Reason | null {
+  const { name: self } = view.self;
+  const protectsCommits = config.failoverSlots.restart === null && isListedByHand(keys, self);
+  if (!protectsCommits && view.nowMs - view.memory.missing.sinceMs >= replicaTimeoutMs) return null;
+  const others = [...keys.members].filter(([name]) => name !== self && name !== leaderName(keys));
+  const replicas = others.filter(([, { value }]) => value?.role === 'replica');
+  if (replicas.some(([, { value, session }]) => session !== null && value?.state === 'running')) return null;
+  const awaited = protectsCommits ? others : replicas;
+  const states = new Map(awaited.map(([name, { value }]) => [name, value?.state ?? 'unknown']));
+  for (const { name } of protectsCommits ? missingMembersIn(keys) : []) states.set(name, 'missing');
+  return states.size === 0 ? null : { code: 'no_other_replica', states };
 }
 
 /**

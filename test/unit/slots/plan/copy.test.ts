@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { ServerLook } from '../../../../src/domain/server.ts';
+import type { CommitRole } from '../../../../src/domain/service.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
   aConfig,
@@ -117,6 +118,34 @@ describe('what keeps a slot from being copied', () => {
     expect(kindsOf(view)).not.toContain('copy_slots');
     expect(kindsOf(view)).not.toContain('take_turn');
     expect(holdOf(view, subject)).toMatch(why);
+  });
+});
+
+describe('while the other standby has been missing for long', () => {
+  const withCommitRole = (role: CommitRole, over: Partial<View> = {}, absent = ['gamma']): View => {
+    const extras = { ...aMember('alpha').extras!, commitRoles: new Map([['beta', role]]) };
+    const members = new Map([
+      ['alpha', aKey(aMember('alpha', { extras }), { session: sessionOf('alpha') })],
+      ['beta', aKey(aMember('beta'), { session: sessionOf('beta') })],
+    ]);
+    const roster = aKey(new Map(absent.map((name) => [name, { connUrl: null, lastSeenWallMs: 0 }])));
+    return ready(none, {
+      consul: { ...oursTurn.consul, keys: { ...oursTurn.consul.keys, members, roster } },
+      memory: { ...longMissing.memory, missing: { names: 'orders', sinceMs: nowMs - 600_000 } },
+      ...over,
+    });
+  };
+
+  test.for(['sync', 'quorum'] as const)('a %s standby is not restarted', (role) => {
+    expect(holdOf(withCommitRole(role), 'copy of orders')).toBe('no other replica is in service now: gamma is missing');
+  });
+
+  test.for<[string, View]>([
+    ['commits do not wait for it', withCommitRole('async')],
+    ['the operator allows restarts', withCommitRole('sync', { config: aConfig({}, { restart: 'allow' }) })],
+    ['the other one is forgotten', withCommitRole('sync', {}, [])],
+  ])('a standby is restarted if %s', ([, view]) => {
+    expect(kindsOf(view)).toContain('copy_slots');
   });
 });
 
