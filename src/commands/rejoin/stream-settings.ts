@@ -39,10 +39,9 @@ export function nameFor(
   keys: ClusterKeys,
 ): string {
   const given = settingsOf(conninfo)?.get('application_name') ?? '';
-  if (keys.members.has(given)) return member;
-  if (given !== '' && !mayBeCopied) return given;
-  const present = [given, clusterName].find((name) => name !== '') ?? 'walreceiver';
-  return wordsOf(awaitedNames).includes(present.toLowerCase()) ? present : member;
+  if (given !== '') return mayBeCopied || keys.members.has(given) ? member : given;
+  const implied = clusterName === '' ? 'walreceiver' : clusterName;
+  return wordsOf(awaitedNames).includes(implied.toLowerCase()) ? implied : member;
 }
 
 /** Whether the primary waits for synchronous standbys, and a standby of this name cannot be one of them. */

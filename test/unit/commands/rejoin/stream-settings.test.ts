@@ -41,15 +41,9 @@ test.each([
   },
 );
 
-test.each([
-  ['', 'beta'],
-  ['FIRST 1 (standby_c, beta)', 'beta'],
-  ['ANY 1 (standby_a)', 'standby_a'],
-])('with a name that came with a copy and synchronous standbys "%s", the new name is %s', (awaitedNames, name) => {
-  const conninfo = 'host=old application_name=standby_a';
-  expect(nameFor({ member: 'beta', conninfo, clusterName: '', mayBeCopied: true, awaitedNames }, someKeys())).toBe(
-    name,
-  );
+test('a name that came with a copy is not kept, even if commits wait for it', () => {
+  const naming = { conninfo: 'host=old application_name=standby_a', clusterName: '', awaitedNames: 'standby_a' };
+  expect(nameFor({ ...naming, member: 'beta', mayBeCopied: true }, someKeys())).toBe('beta');
 });
 
 test.each([
