@@ -54,6 +54,9 @@ function stateOf(
   due: readonly Finding[],
   wrongForMs: number,
 ): Alarm['state'] {
+  // The keys do not show a new agent's first poll yet, so they may lack a primary that runs.
+  const isNew = before === 'unread' || before === 'restarted';
+  if (isNew && due.length > 0 && wrongForMs < briefMs) return before;
   // A critical alert continues with any finding, also one that has not lasted.
   const alerting = before === 'critical' ? findings : due;
   if (alerting.some(({ status }) => status === 'critical')) return 'critical';

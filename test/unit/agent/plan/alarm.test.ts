@@ -132,13 +132,22 @@ describe('the alarm', () => {
     [
       'it sees harm',
       [
-        [2, slot],
+        [7, slot],
         [1, loss],
       ],
-      '2 critical',
+      '7 critical',
     ],
   ])('of a restarted agent is undecided until %s', ([, phases, changes]) => {
     expect(changesIn(phases, 'restarted')).toBe(changes);
+  });
+
+  test.for(['unread', 'restarted'] as const)('that is %s takes no harm of its first seconds for proved', (state) => {
+    expect(changesIn([[4, loss], [1]], state)).toBe('4 passing');
+    expect(changesIn([[6, loss]], state)).toBe('5 critical');
+  });
+
+  test('of a first run waits only if it begins with harm', () => {
+    expect(changesIn([[1, slot]], 'unread')).toBe('0 brief');
   });
 
   test.for([
