@@ -168,6 +168,7 @@ export async function dryServices(
     {
       registerService: (spec) => Promise.resolve(void specs.set(spec.id, spec)),
       updateTtlCheck: () => Promise.resolve('updated'),
+      localCheckIds: () => Promise.resolve([]),
     },
     service,
   );

@@ -260,9 +260,9 @@ export function createConsulClient(
     registerService: registrations.registerService,
     deregisterService: registrations.deregisterService,
 
-    async localCheckIds(signal) {
+    async localCheckIds(signal, only) {
       const answer: unknown = await send('list the checks', timeoutMs, signal, (common) =>
-        client.agent.check.list({ ...common, filter: '' }),
+        client.agent.check.list({ ...common, filter: only === undefined ? '' : 'Status != passing' }),
       );
       const [, checks] = answer as wire.Answer;
       return Object.keys(checks ?? {});

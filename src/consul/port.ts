@@ -28,7 +28,7 @@ export interface ConsulPort {
   registerService(service: ServiceSpec, signal: AbortSignal): Promise<void>;
   deregisterService(id: string, signal: AbortSignal): Promise<void>;
   /** The IDs of the local agent's checks, as far as the token may read them. */
-  localCheckIds(signal: AbortSignal): Promise<readonly string[]>;
+  localCheckIds(signal: AbortSignal, only?: 'not_passing'): Promise<readonly string[]>;
   deregisterCheck(id: string, signal: AbortSignal): Promise<void>;
   /** `unknown` = the local agent does not know the check (it lost its registration): register the service again. */
   updateTtlCheck(

@@ -49,7 +49,7 @@ export interface ServiceReporter {
 }
 
 export function serviceReporter(
-  consul: Pick<ConsulPort, 'registerService' | 'updateTtlCheck'>,
+  consul: Pick<ConsulPort, 'registerService' | 'updateTtlCheck' | 'localCheckIds'>,
   service: ServiceConfig,
 ): ServiceReporter {
   const { monitoring } = service;
@@ -101,6 +101,12 @@ export function serviceReporter(
     // An older agent may have left the check critical.
     await reportTo(spec, check, signal);
   };
+  // A restarted agent has no alert of its own yet. A registration restarts the TTL, so that a warning does not expire meanwhile.
+  // A passing check must expire, or an agent that keeps restarting would keep it green.
+  const prolongAlert = async (spec: ServiceSpec, signal: AbortSignal): Promise<void> => {
+    const alerting = await consul.localCheckIds(signal, 'not_passing');
+    if (alerting.includes(slotsCheckId(spec.id))) await consul.registerService(spec, signal);
+  };
   const ownSpec = (state: ServiceState): ServiceSpec => serviceSpec({ ...service, ...named(service) }, state);
   // No tags: load balancers select their backends by tag.
   const monitoringSpec = (of: Named, { status }: CheckState): ServiceSpec => ({
@@ -123,12 +129,13 @@ export function serviceReporter(
       const alert = alertIn(state.slots);
       if (monitoring === null) {
         registered = null;
-        if (alert !== null) await registerOwn({ ...state, slots: alert }, signal);
+        await (alert === null ? prolongAlert(ownSpec(state), signal) : registerOwn({ ...state, slots: alert }, signal));
         return;
       }
       await registerOwn(state, signal);
+      const spec = monitoringSpec(monitoring, alert ?? state.slots);
       // Failing here would delay the next change of role by the back-off. `report` retries, and reports the error.
-      if (alert !== null) await registerWith(monitoringSpec(monitoring, alert), alert, signal).catch(() => undefined);
+      await (alert === null ? prolongAlert(spec, signal) : registerWith(spec, alert, signal)).catch(() => undefined);
     },
     async report(given, signal) {
       const check = monitored(given);

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import {
   type ServiceConfig,
   serviceReporter,
@@ -206,6 +206,48 @@ test.each([
   expect(await restarted.report({ ...lost, alert: null }, never)).toBe('updated');
   const checks = JSON.parse(await server.request('GET', '/v1/agent/checks')) as unknown;
   expect(checks).toMatchObject({ 'demo-slots/a:slots': { Status: status } });
+});
+
+test.each([
+  ['warning', 1],
+  ['passing', 0],
+] as const)(
+  'a restarted agent without an alert of its own renews a check that is %s %i times',
+  async (status, times) => {
+    const alert = { status, output: 'as before' };
+    await serviceReporter(consul, service).register({ ...primary, slots: { ...lost, alert } }, never);
+    const registerService = vi.fn(consul.registerService);
+    const restarted = serviceReporter({ ...consul, registerService }, service);
+    await restarted.register({ ...primary, slots: { ...lost, alert: null } }, never);
+    expect(registerService.mock.calls.filter(([{ id }]) => id === monitoring.id)).toHaveLength(times);
+    const checks = JSON.parse(await server.request('GET', '/v1/agent/checks')) as unknown;
+    expect(checks).toMatchObject({ 'demo-slots/a:slots': { Status: status, Output: 'as before' } });
+  },
+);
+
+test('a registration restarts the TTL of a check, and keeps its status', async () => {
+  const checks = [{ kind: 'ttl', id: 'brief:slots', name: 'brief', ttlSeconds: 10, initialStatus: 'warning' }] as const;
+  const spec = { id: 'brief', name: monitoring.name, tags: [], address: null, port: 1, checks };
+  const status = async (): Promise<string | undefined> => {
+    const all = JSON.parse(await server.request('GET', '/v1/agent/checks')) as Record<string, { Status: string }>;
+    return all['brief:slots']?.Status;
+  };
+  onTestFinished(() => consul.deregisterService('brief', never));
+  await consul.registerService(spec, never);
+  await consul.updateTtlCheck('brief:slots', 'warning', '', never);
+  const pastTtlMs = Date.now() + 12_000;
+  const statuses = new Set<string | undefined>();
+  await expect
+    .poll(
+      async () => {
+        statuses.add(await status());
+        await consul.registerService(spec, never);
+        return Date.now();
+      },
+      { timeout: 30_000, interval: 500 },
+    )
+    .toBeGreaterThan(pastTtlMs);
+  expect([...statuses]).toEqual(['warning']);
 });
 
 test('an agent that stops leaves the service to a Patroni that has registered it meanwhile', async () => {
