@@ -1,6 +1,6 @@
 import { backoffMs, fractionOf } from '../../base/backoff.ts';
 import { missingMembersIn } from '../../cluster/roster.ts';
-import { isListedByHand } from '../../cluster/sync.ts';
+import { isListedByHand, isSyncStandby } from '../../cluster/sync.ts';
 import type { Action } from '../../domain/action.ts';
 import { type ClusterKeys, leaderName, noKeys } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
@@ -146,7 +146,8 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
  */
 function withoutOtherReplica(view: View, keys: ClusterKeys, config: DynamicConfig): Reason | null {
   const { name: self } = view.self;
-  const protectsCommits = config.failoverSlots.restart === null && isListedByHand(keys, self);
+  const isAwaited = isListedByHand(keys, self) || (config.lead.synchronousModeStrict && isSyncStandby(keys, self));
+  const protectsCommits = isAwaited && config.failoverSlots.restart === null;
   if (!protectsCommits && view.nowMs - view.memory.missing.sinceMs >= replicaTimeoutMs) return null;
   const others = [...keys.members].filter(([name]) => name !== self && name !== leaderName(keys));
   const replicas = others.filter(([, { value }]) => value?.role === 'replica');

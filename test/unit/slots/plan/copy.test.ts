@@ -140,6 +140,13 @@ describe('while the other standby has been missing for long', () => {
     expect(holdOf(withCommitRole(role), 'copy of orders')).toBe('no other replica is in service now: gamma is missing');
   });
 
+  test.for([true, false])('the standby of synchronous_mode waits only if that is strict: %s', (isStrict) => {
+    const lead = { ...aConfig().lead, synchronousMode: true, synchronousModeStrict: isStrict };
+    const view = withCommitRole('async', { config: aConfig({ lead }) });
+    const keys = { ...view.consul.keys!, sync: aKey({ leader: 'alpha', standbys: ['beta'] }) };
+    expect(kindsOf({ ...view, consul: { ...view.consul, keys } }).includes('copy_slots')).toBe(!isStrict);
+  });
+
   test.for<[string, View]>([
     ['commits do not wait for it', withCommitRole('async')],
     ['the operator allows restarts', withCommitRole('sync', { config: aConfig({}, { restart: 'allow' }) })],
