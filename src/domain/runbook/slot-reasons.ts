@@ -38,9 +38,9 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   no_position: { means: 'PostgreSQL is still creating the slot.' },
   invalidated: {
     means:
-      "PostgreSQL has invalidated the slot, for the reason in the message. If this is the primary, the slot's consumer has lost changes.",
+      "PostgreSQL has invalidated the slot, for the reason in the message. If this is the primary, the slot's consumer has lost changes, unless a standby still has a usable copy (`last_copy`).",
     byItself: 'On a standby, the slot is recreated.',
-    toDo: hint`On the primary: ${afterLoss()}`,
+    toDo: hint`On the primary, unless a standby has such a copy: ${afterLoss()}`,
   },
   wal_removed: {
     means: 'The primary has removed WAL that the standby using this physical slot still needs.',
@@ -96,7 +96,7 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
   },
   last_copy: {
     means:
-      'The primary has lost the slot, but this standby has a copy that starts early enough. The consumer loses nothing if this standby becomes the primary.',
+      'The slot is missing or invalidated on the primary, but this standby has a copy that starts early enough. The consumer loses nothing if this standby becomes the primary.',
     byItself: 'The agent keeps the copy until the slot is recreated. It retains WAL meanwhile.',
     toDo: 'Stop the consumer, and switch over to this standby soon. Do not recreate the slot before that.',
   },

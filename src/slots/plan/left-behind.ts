@@ -104,7 +104,7 @@ function logicalBecause(view: View, look: ServerLook, slot: LogicalSlot): string
   if (currentStatus(keys)?.extras?.logical.has(slot.name) === true && excludedBecause(view) === null) return null;
   if (invalidationOf(slot) !== null || isConsumersOwn(view.ledger, look, slot)) return null;
   // The report of the loss names this copy as the way back.
-  if (isUsableLastCopy(view, slot)) return null;
+  if (isUsableLastCopy(view, look, slot)) return null;
   if (isIgnored(view.config, slot)) {
     const onPrimary = keys.members.get(leaderName(keys) ?? '')?.value?.slots.get(slot.name)?.position ?? null;
     return isFromBeforePromotion(view, slot.confirmedFlushLsn, onPrimary)

@@ -224,12 +224,16 @@ function isRecorded(memory: Memory, gap: Pick<Gap, 'slot' | 'from' | 'to'>): boo
   );
 }
 
-const gapsBySlot = onceForEach((history: readonly SlotHistoryEntry[]): ReadonlyMap<string, readonly Gap[]> =>
-  grouped(
-    history.flatMap(({ gaps }) => gaps),
-    ({ slot }) => slot,
-  ),
-);
+/** The promotion of a last copy ends the slot's open gaps. If the slot is lost again at the same position, that is a new loss. */
+const gapsBySlot = onceForEach((history: readonly SlotHistoryEntry[]): ReadonlyMap<string, readonly Gap[]> => {
+  const recoveredAt = new Map<string, number>(
+    history.flatMap(({ slots }, at) => slots.filter(isOnLastCopy).map(({ slot }) => [slot, at] as const)),
+  );
+  const standing = history.flatMap(({ gaps }, at) =>
+    gaps.filter(({ slot, to }) => to !== null || at >= (recoveredAt.get(slot) ?? 0)),
+  );
+  return grouped(standing, ({ slot }) => slot);
+});
 
 function unique(gaps: readonly Gap[]): readonly Gap[] {
   const bySlot = grouped(gaps, ({ slot }) => slot);

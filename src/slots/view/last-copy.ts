@@ -1,11 +1,17 @@
 import { currentStatus } from '../../cluster/members.ts';
 import type { LostSlot } from '../../domain/cluster.ts';
 import { maxKnownLsn } from '../../domain/lsn.ts';
-import type { LogicalSlot } from '../../domain/slot.ts';
+import { codeOf } from '../../domain/reason.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import type { LogicalSlot, SlotVerdict } from '../../domain/slot.ts';
 import { mandateOf } from '../../turn/mandate.ts';
+import { followedByName } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { isWithinOwnWal } from './consumed.ts';
 import { lossOf, undecodableBecause } from './decodable.ts';
+import { isSound, withEvidence } from './evidence.ts';
+import { methodOf } from './method.ts';
+import { differsBecause } from './native.ts';
 import { followsRemoteSlots, standbyClusterOf } from './standby-cluster.ts';
 
 /** The last copy of a slot that the primary lost may be all that is left of it. A slot that nobody has asked to protect is no copy. */
@@ -22,8 +28,11 @@ function protectedLoss(view: View, name: string): LostSlot | undefined {
   return lost?.wasUnprotected === true && !isDeclared ? undefined : lost;
 }
 
-/** Whether the consumer of a lost slot would miss nothing on this copy, if this standby became the primary. */
-export function isUsableLastCopy(view: View, copy: LogicalSlot): boolean {
+/**
+ * Whether the consumer of a lost slot would miss nothing on this copy, if this standby became the primary (S3.38). The slot may
+ * have been dropped, left behind by a failover, or invalidated.
+ */
+export function isUsableLastCopy(view: View, look: ServerLook, copy: LogicalSlot): boolean {
   const lost = protectedLoss(view, copy.name);
   if (lost === undefined) return false;
   const position = copy.confirmedFlushLsn;
@@ -31,5 +40,26 @@ export function isUsableLastCopy(view: View, copy: LogicalSlot): boolean {
   const consumed = maxKnownLsn(lost.from, view.ledger?.slots.get(copy.name)?.consumedTo);
   // No agent advances a copy beyond the last published position, so on a former primary the consumer has moved it there.
   const skipsNothing = position <= consumed || isWithinOwnWal(view, copy, position);
-  return skipsNothing && lossOf(copy) === null && undecodableBecause(view.ledger, copy) === null;
+  const decodes = lossOf(copy) === null && undecodableBecause(view.ledger, copy) === null;
+  // An invalidated slot is still published, so the copy can be compared with it.
+  const original = followedByName(view).get(copy.name);
+  const isSameSlot = original === undefined || differsBecause(view, original, copy) === null;
+  return skipsNothing && decodes && isSameSlot && !isRefuted(view, look, copy) && !isLostToSync(view, look, copy);
+}
+
+/** Whether a read or a drill of the copy has failed, or the checkpoint after a promotion would invalidate it. */
+function isRefuted(view: View, look: ServerLook, { name, confirmedFlushLsn }: LogicalSlot): boolean {
+  const assumed: SlotVerdict = { slot: name, type: 'logical', verdict: { kind: 'ready' }, position: confirmedFlushLsn };
+  const { verdict } = withEvidence(assumed, view, look, { reads: true, drills: true });
+  return verdict.kind !== 'ready' && (!isSound(verdict) || codeOf(verdict.reason) === 'past_wal_limit');
+}
+
+/**
+ * PostgreSQL drops or invalidates a synchronized copy along with its original. The agent drops any other copy that blocks the
+ * synchronization (S4.16).
+ */
+function isLostToSync(view: View, look: ServerLook, copy: LogicalSlot): boolean {
+  if (copy.synced) return look.settings.syncReplicationSlots === true;
+  const original = followedByName(view).get(copy.name);
+  return original !== undefined && methodOf(view, look, original) === 'native';
 }

@@ -99,7 +99,7 @@ export function awaitedNativeSlots(view: View, look: ServerLook): readonly Follo
  * Why the slot does not stand for the primary's. PostgreSQL matches slots by name, and leaves one untouched while the primary's
  * needs older WAL or catalog rows. Version 17 does not synchronise `two_phase_at` at all.
  */
-function differsBecause({ ledger }: View, followed: FollowedSlot, local: LogicalSlot): Reason | null {
+export function differsBecause({ ledger }: View, followed: FollowedSlot, local: LogicalSlot): Reason | null {
   return (
     otherSlotBecause(followed, local) ??
     predatesBecause(ledger, followed, local) ??

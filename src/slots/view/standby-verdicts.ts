@@ -1,6 +1,6 @@
 import { equal } from '../../base/equal.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import type { SlotVerdict } from '../../domain/slot.ts';
+import { isOnLastCopy, type SlotVerdict } from '../../domain/slot.ts';
 import { findSlot } from '../../turn/select.ts';
 import type { SlotsBeforePromotion, View } from '../../turn/view.ts';
 import { hasLostSnapshot, lossOf, missingSnapshot } from './decodable.ts';
@@ -8,9 +8,9 @@ import { withEvidence, withoutPastObstacle } from './evidence.ts';
 import { isOtherIdentity } from './first-positions.ts';
 
 /**
- * A standby's remembered verdicts after another look. Without a leader they cannot be renewed, and `ready` holds only for the
- * copy that it was given for: that copy may have been dropped or invalidated, have lost a file or failed a drill, or have gone with
- * the data. File permissions, the limit on its WAL and the standby list can change either way.
+ * A standby's remembered verdicts after another look. Without a leader they cannot be renewed, and `ready` or `last_copy` holds
+ * only for the copy that it was given for: that copy may have been dropped or invalidated, have lost a file or failed a drill, or
+ * have gone with the data. File permissions, the limit on its WAL and the standby list can change either way.
  */
 export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforePromotion | null {
   const { asStandby: remembered } = view.memory;
@@ -19,7 +19,8 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
   const isDrilled = before?.role === 'standby' && !equal(before.drills, look.drills);
   const checked = (last: SlotVerdict): SlotVerdict => {
     const found = withoutPastObstacle(last, look);
-    if (found.type !== 'logical' || found.verdict.kind !== 'ready') return found;
+    const isUsable = found.verdict.kind === 'ready' || isOnLastCopy(found);
+    if (found.type !== 'logical' || !isUsable) return found;
     const was = before === null ? undefined : findSlot(before, found.slot);
     const copy = findSlot(look, found.slot);
     if (copy?.type !== 'logical')

@@ -178,7 +178,7 @@ function orphanedBecause(view: View, look: ServerLook, slot: LogicalSlot): Reaso
   const excluded = excludedBecause(view);
   const isOnPrimary = followedByName(view).has(slot.name);
   if (excluded !== null && isOnPrimary) return excluded;
-  return isUsableLastCopy(view, slot) ? { code: 'last_copy' } : { code: 'not_on_primary' };
+  return isUsableLastCopy(view, look, slot) ? { code: 'last_copy' } : { code: 'not_on_primary' };
 }
 
 function declaredPhysical(view: View, look: ServerLook): SlotVerdict[] {
@@ -208,16 +208,14 @@ function verdictOnStandby(
   followed: FollowedSlot,
   local: LogicalSlot | undefined,
 ): Verdict {
-  if (followed.report.invalidation !== null) {
-    return { kind: 'lost', reason: { code: 'invalidated', on: 'primary', by: followed.report.invalidation } };
+  const obstacle = obstacleToAnyCopy(view, look, followed, local);
+  const { invalidation } = followed.report;
+  if (invalidation !== null) {
+    if (obstacle === null && local !== undefined && isUsableLastCopy(view, look, local))
+      return { kind: 'orphan', reason: { code: 'last_copy' } };
+    return { kind: 'lost', reason: { code: 'invalidated', on: 'primary', by: invalidation } };
   }
-  const scope = view.consul.keys?.initialize?.value ?? '';
-  if (scope !== '' && scope !== look.systemIdentifier)
-    return notReady({ code: 'foreign_to_scope', identifier: look.systemIdentifier, scope });
-  const refused = undecodableWith(look, followed.report.plugin) ?? unprintableWith(look, followed.report);
-  if (refused !== null) return notReady(refused);
-  if (local !== undefined && isConsumersOwn(view.ledger, look, local))
-    return notReady({ code: 'name_taken_by_consumer' });
+  if (obstacle !== null) return notReady(obstacle);
   if (methodOf(view, look, followed) === 'native') return nativeVerdict(view, look, followed, local);
   if (local === undefined) {
     return notReady({ code: 'not_here', cause: missingBecause(view, look, followed) });
@@ -241,6 +239,21 @@ function verdictOnStandby(
   // This comes last, because a copy that is `ahead` is taken to lose at most the changes up to its position.
   const isRead = (view.memory.slots.get(followed.name)?.reader ?? null) !== null;
   return { kind: 'ahead', reason: { code: 'ahead', isRead, position, confirmed: followed.position } };
+}
+
+/** Why no copy on this server can serve the slot's consumer; null = no obstacle is known. */
+function obstacleToAnyCopy(
+  view: View,
+  look: ServerLook,
+  { report }: FollowedSlot,
+  local: LogicalSlot | undefined,
+): Reason | null {
+  const scope = view.consul.keys?.initialize?.value ?? '';
+  if (scope !== '' && scope !== look.systemIdentifier)
+    return { code: 'foreign_to_scope', identifier: look.systemIdentifier, scope };
+  const refused = undecodableWith(look, report.plugin) ?? unprintableWith(look, report);
+  if (refused !== null) return refused;
+  return local !== undefined && isConsumersOwn(view.ledger, look, local) ? { code: 'name_taken_by_consumer' } : null;
 }
 
 /**

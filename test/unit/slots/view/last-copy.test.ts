@@ -5,7 +5,7 @@ import { isLastCopy, isUsableLastCopy } from '../../../../src/slots/view/last-co
 import type { Self, View } from '../../../../src/turn/view.ts';
 import { leadConfig } from '../../../support/lead.ts';
 import { statusKey, withKeys } from '../../../support/situations.ts';
-import { aLedger, aLogicalSlot, aSelf, aView } from '../../../support/turns.ts';
+import { aLedger, aLogicalSlot, aSelf, aStandbyLook, aView } from '../../../support/turns.ts';
 
 const lostAt = 0x4000n;
 
@@ -33,7 +33,7 @@ describe('the copy of a lost slot', () => {
   ])('%s', ([, ha, standbyCluster, isKept]) => {
     const view = { ...afterLoss(), self: aSelf('beta', { ha }), config: leadConfig({ standbyCluster }) };
     expect(isLastCopy(view, aLogicalSlot())).toBe(isKept);
-    expect(isUsableLastCopy(view, aLogicalSlot())).toBe(isKept);
+    expect(isUsableLastCopy(view, aStandbyLook(), aLogicalSlot())).toBe(isKept);
   });
 
   test.for<[string, Partial<LogicalSlot>, boolean]>([
@@ -42,16 +42,16 @@ describe('the copy of a lost slot', () => {
     ['is not usable without a position', { confirmedFlushLsn: null }, false],
     ['is not usable if it is temporary', { temporary: true }, false],
   ])('%s', ([, copy, isUsable]) => {
-    expect(isUsableLastCopy(afterLoss(), aLogicalSlot(copy))).toBe(isUsable);
+    expect(isUsableLastCopy(afterLoss(), aStandbyLook(), aLogicalSlot(copy))).toBe(isUsable);
   });
 
   test('is not usable unless it is known to decode without a loss', () => {
     const view = afterLoss({ ledger: aLedger('beta', { slots: new Map() }) });
-    expect(isUsableLastCopy(view, aLogicalSlot())).toBe(false);
+    expect(isUsableLastCopy(view, aStandbyLook(), aLogicalSlot())).toBe(false);
   });
 });
 
 test('the copy of a slot that the primary still has is no last copy', () => {
   expect(isLastCopy(aView('beta'), aLogicalSlot())).toBe(false);
-  expect(isUsableLastCopy(aView('beta'), aLogicalSlot())).toBe(false);
+  expect(isUsableLastCopy(aView('beta'), aStandbyLook(), aLogicalSlot())).toBe(false);
 });
