@@ -1,6 +1,6 @@
 import { senderCounts } from '../../src/domain/senders.ts';
 import type { Ledger, TimelineSwitch } from '../../src/domain/local.ts';
-import { type Lsn, minLsn } from '../../src/domain/lsn.ts';
+import { type Lsn, maxLsn, minLsn } from '../../src/domain/lsn.ts';
 import { majorOf } from '../../src/domain/version.ts';
 import { emptyLedger, ledgerOf } from '../../src/postgres/files/ledger.ts';
 import { type LocalServer, ServerError } from '../../src/postgres/port.ts';
@@ -22,6 +22,7 @@ import {
   type SlotJob,
   templateCopyJob,
 } from './slot-jobs.ts';
+import { deliverable } from './standby-gate.ts';
 import { isChangeFor } from './wal.ts';
 import { hasUndelivered } from './oracle.ts';
 
@@ -245,7 +246,8 @@ function moveIdle(server: PgServer, name: string, at: Lsn | undefined, changes: 
   if (server.role !== 'primary' || slot.active || slot.creating || slot.invalidation !== null) return null;
   const from = slot.confirmed;
   if (at !== undefined && at !== from) return null;
-  const end = server.branch.end;
+  // PostgreSQL waits for the gate before an advance, too.
+  const end = maxLsn(from, deliverable(server, slot));
   const pending = [...server.branch.read(slot.restart, end)].some((record) => isChangeFor(record, slot));
   if (pending) return null;
   server.confirm(slot, end);
