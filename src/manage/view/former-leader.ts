@@ -153,13 +153,12 @@ function mayCommitAfterLease(view: View): boolean {
   return configOf(view)?.lead.synchronousMode !== true || synchronyIn(view.consul.keys).kind === 'quorum';
 }
 
-/** L8.12. An operator can overrule the answer only of a server that its lease was not going to stop. */
+/** L8.12. Not even a forced failover overrules the answer, because its request may be older. */
 function answersAsPrimary(view: View, former: string): Reason | null {
   const answeredAtMs = view.memory.lead.vacant?.formerPrimaryAtMs ?? -Infinity;
   if (view.nowMs - answeredAtMs >= answerCountsMs) return null;
-  const reason: Reason = { code: 'former_is_primary', leader: former };
-  if (!mayOutliveLease(view)) return reason;
-  return mayCommitAfterLease(view) && !isForced(view) ? reason : null;
+  const isHarmless = mayOutliveLease(view) && !mayCommitAfterLease(view);
+  return isHarmless ? null : { code: 'former_is_primary', leader: former };
 }
 
 export interface FormerServer {

@@ -294,11 +294,11 @@ describe('L8.12: a former leader whose server answers as a primary', () => {
     ['even after its eviction', [evicted]],
     ['even by force or in synchronous mode, if its lease should have stopped it', [forcedFailover, synchronous]],
     ['after a pause', [resumedAgo(60_000)]],
+    ['after a pause, even by force', [resumedAgo(60_000), forcedFailover]],
   ])('is not replaced %s', (_title, changes) => expect(obstacle(answeredAgo(0), ...changes)).toBe('former_is_primary'));
 
   test.each<[string, readonly Change[]]>([
     ['ten seconds after the answer', [answeredAgo(10_000)]],
-    ['after a pause by force', [resumedAgo(60_000), forcedFailover]],
     ['after a pause in synchronous mode', [resumedAgo(60_000), synchronous]],
   ])('is replaced %s', (_title, changes) => expect(obstacle(answeredAgo(0), ...changes)).toBeUndefined());
 });
