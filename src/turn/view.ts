@@ -312,6 +312,13 @@ export interface Memory {
   readonly memberWrittenAtMs: number | null;
   readonly service: { readonly state: ServiceState; readonly atMs: number } | null;
   readonly checkReportedAtMs: number | null;
+  /** The new positions that the leader has published below `at`, where this standby's replay stands; null = none. */
+  readonly pastLeader: {
+    readonly at: Lsn;
+    readonly writes: number;
+    readonly sinceMs: number;
+    readonly lastAtMs: number;
+  } | null;
   /** Absent in a single turn outside the loop, which has no past. */
   readonly alarm?: Alarm;
 }

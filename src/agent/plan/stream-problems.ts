@@ -11,6 +11,7 @@ import { receivesNoWalBecause } from '../../manage/view/receives-no-wal.ts';
 import { branchPoint, freshLook, ownUpstream, timesOf } from '../../turn/select.ts';
 import { siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
+import { isPastLeader } from '../view/past-leader.ts';
 
 /** A standby retries every five seconds, and after a failover all standbys change their upstream at once. */
 const changeOverMs = 15_000;
@@ -51,13 +52,19 @@ function lacksWalOfIdleLeader(view: View, look: ServerLook, fromMs: number): boo
   return isAlive && !look.settings.restoresFromArchive && isBehind;
 }
 
-/** The standby has replayed beyond the position at which the cluster left its timeline. A managing agent repairs this itself. */
+/** The standby has replayed WAL that the leader's history does not contain. A managing agent repairs this itself. */
 function divergence(view: View, look: ServerLook): readonly Problem[] {
   if (view.self.ha === 'manage' || look.role !== 'standby' || look.timelineMayBeStale === true) return [];
-  const branch = branchPoint(view, look.timeline);
-  if (branch === null || !isPast(look.replayedLsn, branch)) return [];
-  const what = `the data has diverged from the leader's, which left timeline ${look.timeline} at ${formatLsn(branch)}`;
+  const evidence = evidenceOfDivergence(view, look);
+  if (evidence === null) return [];
+  const what = `the data has diverged from the leader's, which ${evidence}`;
   return [{ code: 'diverged', severity: 'error', what, fix: hints.diverged.member(siteOf(view)) }];
+}
+
+function evidenceOfDivergence(view: View, { timeline, replayedLsn }: ServerLook): string | null {
+  const branch = branchPoint(view, timeline);
+  if (branch !== null && isPast(replayedLsn, branch)) return `left timeline ${timeline} at ${formatLsn(branch)}`;
+  return isPastLeader(view.memory) ? `had less WAL on timeline ${timeline} than this standby has replayed` : null;
 }
 
 function streamFix(view: View, look: ServerLook): Advice {

@@ -71,6 +71,7 @@ import {
   remember,
   withStanding,
 } from './memory.ts';
+import { rememberPastLeader } from './past-leader.ts';
 
 /** How long an effect is waited for at most: a lost observation must not stop a lane for good. */
 const confirmationMs = 5_000;
@@ -121,8 +122,8 @@ export function fold(view: View, observation: Observation, decodeConfig: ConfigD
   // `memberSlots`.
   const led = rememberLead(view, rememberLease(view, learn(timed, observation, decodeConfig)));
   if (!impactOf(observation).onSlots) return led;
-  // None of these six needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
-  const known = withMissingSlots(rememberClusterSlots(view, led));
+  // None of these seven needs another's new result. `remember` reads `native.cascadeUntilMs` as of the previous observation.
+  const known = withMissingSlots(rememberClusterSlots(view, rememberPastLeader(view, led)));
   const learnt = rememberRequests(rememberForeignGate(rememberGate(rememberNative(remember(known)))));
   // Verdicts read `clusterSlots`, the slots' memory and the native memory: from older ones, a slot could be ready after it has lost
   // its protection. `withStanding` stores the verdicts.

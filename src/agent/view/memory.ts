@@ -105,6 +105,7 @@ export function noMemory(nowMs: number): Memory {
     memberWrittenAtMs: null,
     service: null,
     checkReportedAtMs: null,
+    pastLeader: null,
   };
 }
 

@@ -1,6 +1,6 @@
 // `demote` and `rejoin` when they are repeated, killed, or meet a state that the timelines do not show.
 
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { emptyFolder } from '../../sandbox/base-backup.ts';
@@ -177,6 +177,32 @@ test(
     await beta.server.promote();
     expect(await slotkeeper(gamma, 'rejoin', '--force')).toMatch(/with 1 commit.*streams from beta/s);
     expect(await gamma.server.query(`select from pg_class where relname = 'stray'`)).toEqual([]);
+  },
+);
+
+test(
+  'a standby with more WAL than the primary on a timeline of the same number is reported as diverged',
+  { timeout: 3 * timeoutMs },
+  async () => {
+    const cluster = await clusterForTest({ members: twoStandbys, major: 15 });
+    const [alpha, beta, gamma] = [cluster.member('alpha'), cluster.member('beta'), cluster.member('gamma')];
+    await cluster.startAgents();
+    await untilLeads(cluster, 'alpha');
+    await alpha.server.stop();
+    await gamma.agent.stop();
+    await gamma.server.promote();
+    await gamma.server.query('create table stray as select generate_series(1, 500000)');
+    await gamma.server.stop();
+    await writeFile(join(gamma.server.dataDir, 'standby.signal'), '');
+    await gamma.server.start();
+    await beta.server.promote();
+    await untilLeads(cluster, 'beta');
+    await gamma.agent.start();
+    const problemsOfGamma = async (): Promise<readonly string[] | undefined> => {
+      await beta.server.query(`select pg_logical_emit_message(true, 'test', repeat('x', 2000))`);
+      return (await cluster.read()).members.get('gamma')?.value?.extras?.problems;
+    };
+    await expect.poll(problemsOfGamma, { timeout: 2 * timeoutMs, interval: 500 }).toContain('diverged');
   },
 );
 

@@ -41,3 +41,47 @@ describe.each([
     expect(isReported(polled(starved, { receivedLsn: 0x5100n }))).toBe(false);
   });
 });
+
+describe("a standby without a stream that has replayed to 0/9000 on the leader's timeline", () => {
+  const start = aView('beta');
+  const look = { ...start.local.look!, receiver: null, receivedLsn: 0x9000n, replayedLsn: 0x9000n };
+  const polled = (view: View, over: Partial<ServerLook> = {}, afterMs = 100): View =>
+    after(view, [{ kind: 'look', startedAtMs: view.nowMs + afterMs, look: { ...look, ...over } }], afterMs);
+  /** After the leader has published these positions, with that pause before each. */
+  const published = (optimes: readonly bigint[], pauseMs = 10_000, over: Partial<ServerLook> = {}): View =>
+    optimes.reduce(
+      (view, optime) => {
+        const keys = view.consul.keys!;
+        const index = keys.index + 1;
+        const status = { ...statusKey(keys.status!.value!.extras!, { optime }), modifyIndex: index };
+        return after(polled(view, over, pauseMs), [{ kind: 'keys', keys: { ...keys, index, status } }]);
+      },
+      polled(start, over),
+    );
+  const leaderless = (view: View): View =>
+    after(view, [{ kind: 'keys', keys: { ...view.consul.keys!, leader: null } }]);
+  const hasDiverged = (view: View): boolean =>
+    plan(polled(leaderless(view), view.local.look!)).problems.some(({ code }) => code === 'diverged');
+  const below = [0x6000n, 0x7000n, 0x8000n];
+
+  test('has diverged if the leader goes on writing below that, also once the leader is gone', () => {
+    const view = published(below);
+    expect(plan(view).problems.map(({ code }) => code)).toContain('diverged');
+    expect(hasDiverged(view)).toBe(true);
+  });
+
+  test('stays diverged when the leader passes it', () => {
+    expect(hasDiverged(published([...below, 0xa000n]))).toBe(true);
+  });
+
+  test.for<[string, View]>([
+    ['two late positions', published(below.slice(1), 20_000)],
+    ['positions within a few seconds', published(below, 2_000)],
+    ['an unchanged position', published([0x6000n, 0x6000n, 0x6000n, 0x6000n])],
+    ['a leader that has reached it', published([0x7000n, 0x8000n, 0x9000n])],
+    ['a leader on another timeline', published(below, 10_000, { timeline: 2 })],
+    ['positions from before its replay has moved', polled(published(below), { replayedLsn: 0x9100n })],
+  ])('is not shown to have diverged by %s', ([, view]) => {
+    expect(hasDiverged(view)).toBe(false);
+  });
+});
