@@ -34,6 +34,9 @@ export function promotionCost(keys: ClusterKeys, name: string, look: ServerLook,
   if (here === undefined) throw new Error(`the ranking lacks ${name}`);
   const further = ranking.order.find((server) => hasMoreData(server, here)) ?? null;
   const losses = [
+    ...(here.isSuperseded
+      ? [`the cluster has continued without the data of ${name}, and those commits will be lost`]
+      : []),
     ...commitLosses(keys, ranking, here, further),
     ...slotLossesOn(keys, name, look),
     ...consumerLosses(here),
@@ -68,7 +71,9 @@ function polledTimeline(look: ServerLook, known: readonly KnownServer[]): number
 }
 
 function usableThatLosesLess({ order }: Ranking, here: KnownServer): KnownServer | null {
-  return order.find((server) => server.obstacle === null && losesLess(server, here)) ?? null;
+  const isBetter = (server: KnownServer): boolean =>
+    losesLess(server, here) || (here.isSuperseded && !server.isSuperseded);
+  return order.find((server) => server.obstacle === null && isBetter(server)) ?? null;
 }
 
 function refusalBeside(server: KnownServer): string {

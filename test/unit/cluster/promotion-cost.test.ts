@@ -70,6 +70,18 @@ describe('a member whose agent reports an empty data directory', () => {
   });
 });
 
+test('a standby that has diverged loses commits, however far its WAL reaches', () => {
+  const members = { beta: standby({}, { problems: ['diverged'] }), gamma: standby() };
+  const look = { receivedLsn: end + 0x1000n };
+  expect(costIn({ members, look })).toEqual({
+    refusal: null,
+    losses: ['the cluster has continued without the data of beta, and those commits will be lost'],
+    better: 'gamma',
+  });
+  expect(costIn({ members: { ...members, gamma: standby({}, { problems: ['diverged'] }) }, look }).better).toBeNull();
+  expect(costIn({ members: { gamma: standby() }, look })).toEqual(free);
+});
+
 test('a standby that has everything loses nothing', () => {
   expect(costIn({})).toEqual(free);
 });
