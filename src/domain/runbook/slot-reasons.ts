@@ -99,10 +99,13 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
       'The slot is missing or invalidated on the primary, but this standby has a copy that starts early enough. The consumer loses nothing if this standby becomes the primary.',
     byItself: 'The agent keeps the copy until the slot is recreated. It retains WAL meanwhile.',
     toDo: 'Stop the consumer, and switch over to this standby soon. Do not recreate the slot before that.',
+    details: [
+      'The agent no longer reads this copy. If it was damaged unnoticed, the consumer gets an error after the switchover.',
+    ],
   },
   not_on_primary: {
     means: 'The slot exists on this standby, but not on the primary.',
-    byItself: 'The agent drops it if slotkeeper created it.',
+    byItself: 'The agent drops it if slotkeeper created it, but not while the slot is reported as lost.',
   },
   consumers_own: {
     means: 'A consumer created this slot directly on the standby. It is not copied to other members for a failover.',

@@ -1,7 +1,7 @@
 import { currentStatus } from '../../cluster/members.ts';
 import type { LostSlot } from '../../domain/cluster.ts';
 import { maxKnownLsn } from '../../domain/lsn.ts';
-import { codeOf } from '../../domain/reason.ts';
+import { codeOf, type Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { LogicalSlot, SlotVerdict } from '../../domain/slot.ts';
 import { mandateOf } from '../../turn/mandate.ts';
@@ -44,14 +44,17 @@ export function isUsableLastCopy(view: View, look: ServerLook, copy: LogicalSlot
   // An invalidated slot is still published, so the copy can be compared with it.
   const original = followedByName(view).get(copy.name);
   const isSameSlot = original === undefined || differsBecause(view, original, copy) === null;
-  return skipsNothing && decodes && isSameSlot && !isRefuted(view, look, copy) && !isLostToSync(view, look, copy);
+  return (
+    skipsNothing && decodes && isSameSlot && refutationOf(view, look, copy) === null && !isLostToSync(view, look, copy)
+  );
 }
 
-/** Whether a read or a drill of the copy has failed, or the checkpoint after a promotion would invalidate it. */
-function isRefuted(view: View, look: ServerLook, { name, confirmedFlushLsn }: LogicalSlot): boolean {
+/** A failed read or drill of the copy, or the limit by which the checkpoint after a promotion invalidates it; null = none. */
+export function refutationOf(view: View, look: ServerLook, { name, confirmedFlushLsn }: LogicalSlot): Reason | null {
   const assumed: SlotVerdict = { slot: name, type: 'logical', verdict: { kind: 'ready' }, position: confirmedFlushLsn };
   const { verdict } = withEvidence(assumed, view, look, { reads: true, drills: true });
-  return verdict.kind !== 'ready' && (!isSound(verdict) || codeOf(verdict.reason) === 'past_wal_limit');
+  if (verdict.kind === 'ready') return null;
+  return !isSound(verdict) || codeOf(verdict.reason) === 'past_wal_limit' ? verdict.reason : null;
 }
 
 /**

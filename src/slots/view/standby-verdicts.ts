@@ -6,6 +6,7 @@ import type { SlotsBeforePromotion, View } from '../../turn/view.ts';
 import { hasLostSnapshot, lossOf, missingSnapshot } from './decodable.ts';
 import { withEvidence, withoutPastObstacle } from './evidence.ts';
 import { isOtherIdentity } from './first-positions.ts';
+import { refutationOf } from './last-copy.ts';
 
 /**
  * A standby's remembered verdicts after another look. Without a leader they cannot be renewed, and `ready` or `last_copy` holds
@@ -32,6 +33,8 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
       return { ...found, verdict: { kind: 'not_ready', reason: missingSnapshot(copy) } };
     if (was?.type === 'logical' && isOtherIdentity(was.identity, copy.identity))
       return { ...found, verdict: { kind: 'not_ready', reason: { code: 'protection_not_confirmed' } } };
+    const refutation = isOnLastCopy(found) ? refutationOf(view, look, copy) : null;
+    if (refutation !== null) return { ...found, verdict: { kind: 'lost', reason: refutation } };
     return withEvidence(found, view, look, { reads: found !== last, drills: isDrilled || found !== last });
   };
   return { ...remembered, verdicts: remembered.verdicts.map(checked) };

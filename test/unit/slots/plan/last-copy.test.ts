@@ -139,6 +139,15 @@ describe('the copy of a slot that PostgreSQL has invalidated on the primary', ()
     expect(lossesAfterPromotion(view, 170_000)).toContain(true);
   });
 
+  test('does not end the loss if it passes the limit on its WAL while there is no leader', () => {
+    const settings = { ...aStandbyLook().settings, maxSlotWalKeepBytes: 0n };
+    const vacant = after(standbyIn(), [{ kind: 'keys', keys: someKeys({ leader: null, slotHistory: aKey([loss]) }) }]);
+    const lossesWith = (over: Partial<ServerLook>): readonly boolean[] =>
+      lossesAfterPromotion(after(vacant, [{ kind: 'look', look: aStandbyLook(over), startedAtMs: nowMs }]), 170_000);
+    expect(lossesWith({ settings, receivedLsn: 0x900_0000n })).toContain(true);
+    expect(lossesWith({})).toEqual([]);
+  });
+
   test('is a new loss if a checkpoint invalidates it after the promotion, also at the same position', () => {
     const recovery: SlotHistoryEntry = { ...loss, timeline: 2, slots: standbyIn().verdicts, gaps: [], lossId: 8 };
     const status = statusKey({ timeline: 2, ceiling: null }, { slots: new Map([['orders', from]]) });
