@@ -3,7 +3,7 @@ import { type CommitRule, noRule, promiseOf } from '../domain/commit-rule.ts';
 import type { DynamicConfig } from '../domain/config.ts';
 import type { FoundData, ListedData, SyncState } from '../domain/lead.ts';
 import type { Reason } from '../domain/reason.ts';
-import { confirmsCommits } from '../domain/service.ts';
+import { type CommitRole, confirmsCommits } from '../domain/service.ts';
 
 type Keys = Pick<ClusterKeys, 'sync' | 'config'> | null;
 
@@ -42,9 +42,13 @@ export function standbysUnder(keys: Keys, leader: string | null): readonly strin
 
 /** Whether the primary reports that commits wait for this standby, by a list that slotkeeper does not maintain. */
 export function isListedByHand(keys: ClusterKeys, name: string): boolean {
+  return confirmsCommits(roleOnPrimary(keys, name));
+}
+
+/** Undefined = the standby has not caught up, does not stream from the primary, or slotkeeper maintains the list. */
+export function roleOnPrimary(keys: ClusterKeys, name: string): CommitRole | undefined {
   const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;
-  const role = roles?.get(keys.members.get(name)?.value?.extras?.primarySlotName ?? name) ?? roles?.get(name);
-  return confirmsCommits(role);
+  return roles?.get(keys.members.get(name)?.value?.extras?.primarySlotName ?? name) ?? roles?.get(name);
 }
 
 /** What the key is known to promise about the commits of this leader. */

@@ -1,9 +1,6 @@
 import { backoffMs, fractionOf } from '../../base/backoff.ts';
-import { missingMembersIn } from '../../cluster/roster.ts';
-import { isListedByHand, isSyncStandby } from '../../cluster/sync.ts';
 import type { Action } from '../../domain/action.ts';
-import { type ClusterKeys, leaderName, noKeys } from '../../domain/cluster.ts';
-import type { DynamicConfig } from '../../domain/config.ts';
+import { leaderName, noKeys } from '../../domain/cluster.ts';
 import { hasReached } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -18,13 +15,12 @@ import { mayRestartFor, methodsOf, whyNoRestart } from '../view/method.ts';
 import { followsRemoteSlots, remoteUpstream } from '../view/standby-cluster.ts';
 import { hasRoom, retentionObstacle, roomReason } from './budget.ts';
 import { mayStart } from './may-start.ts';
+import { withoutOtherReplica } from './other-replica.ts';
 
 /** New slots are collected for this long, so that slots created together cost only one restart. */
 const batchMs = 300;
 /** How long a standby waits for its upstream to get the slots first. */
 const upstreamTimeoutMs = 10_000;
-/** How long a restart waits until another replica is running. */
-const replicaTimeoutMs = 60_000;
 /** The wait before the same slot is copied again, so that it can't restart a standby in a loop. */
 const recopyBackoff = { firstMs: 10_000, factor: 4, maxMs: 3_600_000 };
 
@@ -130,7 +126,7 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
   if (look.settings.primarySlotName === '') return { code: 'no_primary_slot_name' };
   if (!look.settings.hotStandbyFeedback) return { code: 'feedback_not_on' };
   if (look.replayPaused) return { code: 'replay_paused' };
-  const others = withoutOtherReplica(view, view.consul.keys ?? noKeys, config);
+  const others = withoutOtherReplica(view, config);
   if (others !== null) return others;
   const primary =
     view.consul.keys?.members.get(leaderName(view.consul.keys) ?? '')?.value?.extras?.serverVersionNum ?? null;
@@ -138,24 +134,6 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
     return { code: 'other_major', here: versionText(look.versionNum), primary: versionText(primary) };
   }
   return null;
-}
-
-/**
- * If the scope has other replicas, one of them must run while this one restarts. The wait is limited: a slot that no standby has
- * is worse than a minute without replicas. Stopped commits are worse still, so those need the operator's `restart: allow`.
- */
-function withoutOtherReplica(view: View, keys: ClusterKeys, config: DynamicConfig): Reason | null {
-  const { name: self } = view.self;
-  const isAwaited = isListedByHand(keys, self) || (config.lead.synchronousModeStrict && isSyncStandby(keys, self));
-  const protectsCommits = isAwaited && config.failoverSlots.restart === null;
-  if (!protectsCommits && view.nowMs - view.memory.missing.sinceMs >= replicaTimeoutMs) return null;
-  const others = [...keys.members].filter(([name]) => name !== self && name !== leaderName(keys));
-  const replicas = others.filter(([, { value }]) => value?.role === 'replica');
-  if (replicas.some(([, { value, session }]) => session !== null && value?.state === 'running')) return null;
-  const awaited = protectsCommits ? others : replicas;
-  const states = new Map(awaited.map(([name, { value }]) => [name, value?.state ?? 'unknown']));
-  for (const { name } of protectsCommits ? missingMembersIn(keys) : []) states.set(name, 'missing');
-  return states.size === 0 ? null : { code: 'no_other_replica', states };
 }
 
 /**

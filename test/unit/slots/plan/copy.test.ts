@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
 import type { View } from '../../../../src/turn/view.ts';
@@ -138,6 +139,29 @@ describe('while the other standby has been missing for long', () => {
 
   test.for(['sync', 'quorum'] as const)('a %s standby is not restarted', (role) => {
     expect(holdOf(withCommitRole(role), 'copy of orders')).toBe('no other replica is in service now: gamma is missing');
+  });
+
+  const withMember = (view: View, name: string, over: Partial<Member>, extras: Partial<MemberExtras> = {}): View => {
+    const keys = view.consul.keys!;
+    const member = keys.members.get(name)?.value ?? aMember(name);
+    const key = aKey({ ...member, ...over, extras: { ...member.extras!, ...extras } }, { session: sessionOf(name) });
+    return { ...view, consul: { ...view.consul, keys: { ...keys, members: new Map(keys.members).set(name, key) } } };
+  };
+
+  test('a synchronous standby waits until the other one has caught up', () => {
+    const back = withMember(withCommitRole('quorum'), 'gamma', {}, { upstream: 'alpha' });
+    expect(holdOf(back, 'copy of orders')).toBe('no other replica is in service now: gamma is behind');
+    const commitRoles = new Map<string, CommitRole>([
+      ['beta', 'quorum'],
+      ['gamma', 'quorum'],
+    ]);
+    expect(kindsOf(withMember(back, 'alpha', {}, { commitRoles }))).toContain('copy_slots');
+    expect(kindsOf(withMember(back, 'gamma', {}, { upstream: 'beta' }))).toContain('copy_slots');
+  });
+
+  test("a standby waits while the leader's poll fails, because commits may wait for it", () => {
+    const view = withMember(withCommitRole('async'), 'alpha', { state: 'unknown' });
+    expect(holdOf(view, 'copy of orders')).toContain('gamma is missing');
   });
 
   test.for([true, false])('the standby of synchronous_mode waits only if that is strict: %s', (isStrict) => {
