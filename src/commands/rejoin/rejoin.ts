@@ -113,13 +113,16 @@ async function follow(step: Possible, replacement: Replacement, hadData: boolean
   let { settings } = replacement.stream;
   if (hadData) await reserveSlot(host, primary, settings.primary_slot_name);
   if (step.kind === 'rewind' || step.kind === 'base_backup') {
-    const isKept = hadData || (await keptLayout(work)) !== null;
-    const hasOwnFiles = isKept || work.place.configDir !== directory.root;
+    const hasOwnFiles = hadData || (await keptLayout(work)) !== null || work.place.configDir !== directory.root;
     await replaceData(step.kind, replacement, hadData);
     if (!hasOwnFiles) await adoptConfiguration(host, primary);
-    // An interrupted run has kept the server's own settings, which are back now. Otherwise some are the primary's.
-    if (!hadData) ({ settings } = await chooseStream(host, primary, await configured(host), !isKept));
-    if (!hadData) await reserveSlot(host, primary, settings.primary_slot_name);
+    if (!hadData) {
+      // An interrupted run has kept the server's own settings, which are back now. But `postgresql.auto.conf` may be the primary's.
+      const own = await configured(host);
+      const isCopied = !hasOwnFiles || (primary.conninfo !== '' && own.primary_conninfo === primary.conninfo);
+      ({ settings } = await chooseStream(host, primary, own, isCopied));
+      await reserveSlot(host, primary, settings.primary_slot_name);
+    }
     if (start.kind === 'unknown') start = await howItStarts(work, control);
   }
   await writeSettings(host, { ...settings });

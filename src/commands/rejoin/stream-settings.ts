@@ -27,19 +27,17 @@ interface Naming {
   readonly member: string;
   readonly conninfo: string;
   readonly clusterName: string;
-  /** Whether these settings may have come with a copy of the primary. */
-  readonly mayBeCopied: boolean;
+  /** Whether these settings have come with a copy of the primary. */
+  readonly isCopied: boolean;
   /** The primary's `synchronous_standby_names`. */
   readonly awaitedNames: string;
 }
 
 /** The server's `application_name`. One that is its own stays, because commits may wait for that name on any member. */
-export function nameFor(
-  { member, conninfo, clusterName, mayBeCopied, awaitedNames }: Naming,
-  keys: ClusterKeys,
-): string {
+export function nameFor({ member, conninfo, clusterName, isCopied, awaitedNames }: Naming, keys: ClusterKeys): string {
   const given = settingsOf(conninfo)?.get('application_name') ?? '';
-  if (given !== '') return mayBeCopied || keys.members.has(given) ? member : given;
+  if (isCopied || keys.members.has(given)) return member;
+  if (given !== '') return given;
   const implied = clusterName === '' ? 'walreceiver' : clusterName;
   return wordsOf(awaitedNames).includes(implied.toLowerCase()) ? implied : member;
 }

@@ -32,7 +32,7 @@ export async function chooseStream(
   host: Host,
   primary: Primary,
   own: Configured | null,
-  mayBeCopied = false,
+  isCopied = false,
 ): Promise<Stream> {
   const { config, keys, work } = host;
   const { name: member } = config;
@@ -41,7 +41,7 @@ export async function chooseStream(
     member,
     conninfo: ownConninfo,
     clusterName: own?.cluster_name ?? '',
-    mayBeCopied,
+    isCopied,
     awaitedNames: primary.synchronousNames,
   };
   const name = nameFor(naming, keys);

@@ -37,13 +37,15 @@ test.each([
 ])(
   'with %s, cluster_name "%s" and synchronous standbys "%s", the new name is %s',
   (conninfo, clusterName, awaitedNames, name) => {
-    expect(nameFor({ member: 'beta', conninfo, clusterName, mayBeCopied: false, awaitedNames }, someKeys())).toBe(name);
+    expect(nameFor({ member: 'beta', conninfo, clusterName, isCopied: false, awaitedNames }, someKeys())).toBe(name);
   },
 );
 
 test('a name that came with a copy is not kept, even if commits wait for it', () => {
   const naming = { conninfo: 'host=old application_name=standby_a', clusterName: '', awaitedNames: 'standby_a' };
-  expect(nameFor({ ...naming, member: 'beta', mayBeCopied: true }, someKeys())).toBe('beta');
+  expect(nameFor({ ...naming, member: 'beta', isCopied: true }, someKeys())).toBe('beta');
+  const implied = { conninfo: '', clusterName: 'alpha', awaitedNames: 'alpha' };
+  expect(nameFor({ ...implied, member: 'beta', isCopied: true }, someKeys())).toBe('beta');
 });
 
 test.each([
