@@ -34,7 +34,9 @@ export function nextAlarm(view: View, problems: readonly Problem[]): Alarm | und
   if (before === undefined || !view.self.registerService || keys === null) return before;
   const { name } = view.self;
   const hasRunBefore = keys.members.has(name) || keys.roster?.value?.has(name) === true;
-  const known: Alarm = before.state === 'unread' && hasRunBefore ? { ...before, state: 'restarted' } : before;
+  // Later keys include those that this run has written.
+  const isFirstRead = before.state === 'unread' && before.wrongSinceMs === null;
+  const known: Alarm = isFirstRead && hasRunBefore ? { ...before, state: 'restarted' } : before;
   return alarmAfter(known, findingsOf(view, problems), view.nowMs);
 }
 

@@ -165,6 +165,10 @@ describe('the alarm', () => {
     return { ...view, memory: { ...view.memory, alarm } };
   }
 
+  test('of a first run does not take its own member key for that of an earlier run', () => {
+    expect(nextAlarm(viewWith({ ...noAlarm, wrongSinceMs: 0 }, {}), [])?.state).not.toBe('restarted');
+  });
+
   test('of an agent that only the roster remembers begins as restarted', () => {
     const members = new Map([...someKeys().members].filter(([name]) => name !== 'beta'));
     const roster = aKey(new Map([['beta', { connUrl: null, lastSeenWallMs: null }]]));
