@@ -24,6 +24,8 @@ export interface Alarm {
   readonly occurrences: ReadonlyMap<string, Occurrence>;
   /** Since when something has been wrong without a break; null = nothing is. */
   readonly wrongSinceMs: number | null;
+  /** The agent has just started, and the keys may not show its first poll yet. They can then lack a primary that runs. */
+  readonly isNew?: true;
 }
 
-export const noAlarm: Alarm = { state: 'unread', occurrences: new Map(), wrongSinceMs: null };
+export const noAlarm: Alarm = { state: 'unread', occurrences: new Map(), wrongSinceMs: null, isNew: true };

@@ -34,9 +34,7 @@ export function nextAlarm(view: View, problems: readonly Problem[]): Alarm | und
   if (before === undefined || !view.self.registerService || keys === null) return before;
   const { name } = view.self;
   const hasRunBefore = keys.members.has(name) || keys.roster?.value?.has(name) === true;
-  // Later keys include those that this run has written.
-  const isFirstRead = before.state === 'unread' && before.wrongSinceMs === null;
-  const known: Alarm = isFirstRead && hasRunBefore ? { ...before, state: 'restarted' } : before;
+  const known: Alarm = before.state === 'unread' && hasRunBefore ? { ...before, state: 'restarted' } : before;
   return alarmAfter(known, findingsOf(view, problems), view.nowMs);
 }
 
@@ -46,6 +44,8 @@ export function alarmAfter(before: Alarm, findings: readonly Finding[], nowMs: n
   const occurrences = occurrencesAfter(before.occurrences, findings, nowMs);
   if (findings.length === 0) return { state: 'passing', occurrences, wrongSinceMs: null };
   const wrongSinceMs = before.wrongSinceMs ?? nowMs;
+  if (before.isNew === true && nowMs - wrongSinceMs < briefMs)
+    return { ...before, state: before.state === 'restarted' ? 'restarted' : 'brief', occurrences, wrongSinceMs };
   const due = findings.filter(({ id, kind }) => isUrgent(kind) || occurrences.get(id)?.isDue === true);
   return { state: stateOf(before.state, findings, due, nowMs - wrongSinceMs), occurrences, wrongSinceMs };
 }
@@ -56,9 +56,6 @@ function stateOf(
   due: readonly Finding[],
   wrongForMs: number,
 ): Alarm['state'] {
-  // The keys do not show a new agent's first poll yet, so they may lack a primary that runs.
-  const isNew = before === 'unread' || before === 'restarted';
-  if (isNew && due.length > 0 && wrongForMs < briefMs) return before;
   // A critical alert continues with any finding, also one that has not lasted.
   const alerting = before === 'critical' ? findings : due;
   if (alerting.some(({ status }) => status === 'critical')) return 'critical';

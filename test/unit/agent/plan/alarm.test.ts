@@ -21,11 +21,13 @@ const unchecked: Finding = { id: 'Consul', kind: 'unchecked', status: 'warning' 
 const noStream: Finding = { id: 'streams', kind: 'harm', status: 'warning' };
 const loss: Finding = { id: 'loss', kind: 'loss', status: 'critical' };
 
+const atRest: Alarm = { state: 'passing', occurrences: new Map(), wrongSinceMs: null };
+
 type Phase = readonly [seconds: number, ...findings: readonly Finding[]];
 
 /** Each change of the alarm's state, with its second. */
 function changesIn(phases: readonly Phase[], state: Alarm['state'] = 'passing'): string {
-  let alarm: Alarm = { ...noAlarm, state };
+  let alarm: Alarm = state === 'passing' ? atRest : { ...noAlarm, state };
   const seconds = phases.flatMap(([length, ...findings]) => Array.from({ length }, () => findings));
   const changes: string[] = [];
   for (const [second, findings] of seconds.entries()) {
@@ -141,13 +143,11 @@ describe('the alarm', () => {
     expect(changesIn(phases, 'restarted')).toBe(changes);
   });
 
-  test.for(['unread', 'restarted'] as const)('that is %s takes no harm of its first seconds for proved', (state) => {
-    expect(changesIn([[4, loss], [1]], state)).toBe('4 passing');
-    expect(changesIn([[6, loss]], state)).toBe('5 critical');
-  });
-
-  test('of a first run waits only if it begins with harm', () => {
-    expect(changesIn([[1, slot]], 'unread')).toBe('0 brief');
+  test('of a new agent takes no harm of its first seconds for proved', () => {
+    expect(changesIn([[1, unchecked], [3, loss], [1]], 'unread')).toBe('0 brief, 4 passing');
+    expect(changesIn([[6, loss]], 'unread')).toBe('0 brief, 5 critical');
+    expect(changesIn([[6, loss]], 'restarted')).toBe('5 critical');
+    expect(changesIn([[1], [1, loss]], 'unread')).toBe('0 passing, 1 critical');
   });
 
   test.for([
@@ -165,10 +165,6 @@ describe('the alarm', () => {
     return { ...view, memory: { ...view.memory, alarm } };
   }
 
-  test('of a first run does not take its own member key for that of an earlier run', () => {
-    expect(nextAlarm(viewWith({ ...noAlarm, wrongSinceMs: 0 }, {}), [])?.state).not.toBe('restarted');
-  });
-
   test('of an agent that only the roster remembers begins as restarted', () => {
     const members = new Map([...someKeys().members].filter(([name]) => name !== 'beta'));
     const roster = aKey(new Map([['beta', { connUrl: null, lastSeenWallMs: null }]]));
@@ -176,7 +172,7 @@ describe('the alarm', () => {
   });
 
   test('that has been decided does not become undecided again', () => {
-    expect(nextAlarm(viewWith({ ...noAlarm, state: 'warning' }), [])?.state).toBe('warning');
+    expect(nextAlarm(viewWith({ ...atRest, state: 'warning' }), [])?.state).toBe('warning');
   });
 
   test('is left alone before the keys are read, and by an agent that registers no service', () => {
