@@ -2,7 +2,13 @@ import { describe, expect, test } from 'vitest';
 import { checkStatus, wantedCheck } from '../../../src/agent/plan/service-check.ts';
 import { summaryOf } from '../../../src/agent/plan/summary-words.ts';
 import { assess } from '../../../src/cluster/assessment.ts';
-import { lossConcerns, unacknowledgedLosses, withLossId } from '../../../src/cluster/losses.ts';
+import {
+  isDropAcknowledged,
+  lossConcerns,
+  newestLossOf,
+  unacknowledgedLosses,
+  withLossId,
+} from '../../../src/cluster/losses.ts';
 import { lossesUpTo } from '../../../src/commands/slots/acknowledge-loss.ts';
 import { boundSlotHistory, decodeSlotHistory, encodeSlotHistory } from '../../../src/consul/codec/history.ts';
 import { mostValueBytes } from '../../../src/consul/codec/packed.ts';
@@ -33,6 +39,19 @@ function keysWith(entries: readonly SlotHistoryEntry[], acknowledged: string | n
 
 const slotsIn = (keys: ClusterKeys): readonly string[] => unacknowledgedLosses(keys).map(({ slot }) => slot);
 const two = recorded(aGap(), aGap({ slot: 'bills' }));
+
+test("a slot's newest loss is not that of another slot", () => {
+  expect(['orders', 'bills', 'other'].map((slot) => newestLossOf(keysWith(two), slot))).toEqual([1_000, 1_001, null]);
+});
+
+test.for([
+  ['orders', 0x10n, true],
+  ['orders', 0x11n, false],
+  ['other', 0x10n, false],
+] as const)('the acknowledged gap of orders at 0/10 covers the drop of %s at %i: %s', ([slot, from, isCovered]) => {
+  const lost = { from, why: 'it was dropped on the primary', atWallMs: 0 };
+  expect(isDropAcknowledged(keysWith(recorded(aGap()), '1000'), slot, lost)).toBe(isCovered);
+});
 
 describe('a recorded gap', () => {
   test('is CRITICAL, with the command that acknowledges it', () => {

@@ -77,6 +77,12 @@ describe.for([
     },
   );
 
+  test('is the only kind of loss whose hint offers the acknowledgement', () => {
+    const invalidated = new Map([['orders', { from: 0x3000n, why: 'PostgreSQL invalidated it', atWallMs: 0 }]]);
+    const status = statusKey({ lost: invalidated, logical: new Map() });
+    expect(hintIn({ ...keys, status })).not.toContain('acknowledge-loss');
+  });
+
   test('has a hint that says how to end the report', () => {
     expect(hintIn(keys)).toContain('on purpose, remove any declaration of it, and run `slotkeeper acknowledge-loss 7`');
     expect(hintIn({ ...keys, acknowledgedLoss: aKey('7') })).toContain('on purpose, remove any declaration of it. ');
