@@ -89,7 +89,8 @@ describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, ()
   });
 
   test("a host without data does not stream under the primary's former name", async () => {
-    const [primary, { server }] = [member('gamma').server, member('beta')];
+    const primary = member('gamma').server;
+    const { server } = member('beta');
     const [former] = await primary.query<{ primary_conninfo: string }>('show primary_conninfo');
     const conninfo = `${former!.primary_conninfo} application_name=standby_c`;
     await primary.query(`alter system set primary_conninfo = $$${conninfo}$$`);

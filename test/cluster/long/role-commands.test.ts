@@ -185,7 +185,9 @@ test(
   { timeout: 3 * timeoutMs },
   async () => {
     const cluster = await clusterForTest({ members: twoStandbys, major: 15 });
-    const [alpha, beta, gamma] = [cluster.member('alpha'), cluster.member('beta'), cluster.member('gamma')];
+    const alpha = cluster.member('alpha');
+    const beta = cluster.member('beta');
+    const gamma = cluster.member('gamma');
     await cluster.startAgents();
     await untilLeads(cluster, 'alpha');
     await alpha.server.stop();

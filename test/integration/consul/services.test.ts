@@ -216,7 +216,7 @@ test.each([
   async (status, times) => {
     const alert = { status, output: 'as before' };
     await serviceReporter(consul, service).register({ ...primary, slots: { ...lost, alert } }, never);
-    const registerService = vi.fn(consul.registerService);
+    const registerService = vi.fn(consul.registerService.bind(consul));
     const restarted = serviceReporter({ ...consul, registerService }, service);
     await restarted.register({ ...primary, slots: { ...lost, alert: null } }, never);
     expect(registerService.mock.calls.filter(([{ id }]) => id === monitoring.id)).toHaveLength(times);

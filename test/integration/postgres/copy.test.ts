@@ -210,7 +210,7 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
   test('keeps the slots if another manager stops the server while it starts', async () => {
     const { place, prepare } = copyParts(settingsFor(standby));
     const work = await prepare(request('a'));
-    const start = vi.fn(place.control.start).mockImplementationOnce(async (like) => {
+    const start = vi.fn(place.control.start.bind(place.control)).mockImplementationOnce(async (like) => {
       await place.control.start(like);
       await place.control.stop();
     });
