@@ -11,7 +11,7 @@ import { type Reason, sentenceOf } from '../domain/reason.ts';
 import { isPausedIn } from './config.ts';
 import { lastLeaderIn } from './members.ts';
 import { isBesidePatroni, lagInElection, patroniNameOf, patroniRefuses } from './patroni-election.ts';
-import { type KnownServer, type Ranking, supersededBetterThan } from './ranking.ts';
+import { type KnownServer, losesLess, type Ranking } from './ranking.ts';
 
 const earlier = 'To keep an earlier timeline, run `slotkeeper explain older_timeline`';
 
@@ -87,11 +87,10 @@ function useHint(keys: ClusterKeys, ranking: Ranking, server: KnownServer): Hint
   const mayBePromoted = server.role === 'primary' && silent.length > 0;
   const caution = mayBePromoted ? `make sure that no standby has been promoted, also not ${absent}, then ` : '';
   const start = hint`${caution}${startHint(keys, server)}`;
-  const next = ranking.order
-    .slice(ranking.order.indexOf(server) + 1)
-    .find(({ obstacle, role }) => obstacle === null && role === 'standby');
+  const others = ranking.order.slice(ranking.order.indexOf(server) + 1);
+  const next = others.find(({ obstacle, role }) => obstacle === null && role === 'standby');
   if (next === undefined) return start;
-  const better = supersededBetterThan(next, ranking.order);
+  const better = others.filter((other) => other.role === 'primary' && losesLess(other, next));
   const otherwise = better.length === 0 ? useHint(keys, ranking, next) : whichToKeep([...better, next]);
   return hint`${start}. Only if it cannot start: ${otherwise}`;
 }

@@ -167,7 +167,7 @@ function withoutPrimary(order: readonly KnownServer[]): Answer {
 }
 
 /** The data that the cluster has left behind, and with which less is lost than with `server`. */
-export function supersededBetterThan(server: KnownServer, order: readonly KnownServer[]): readonly KnownServer[] {
+function supersededBetterThan(server: KnownServer, order: readonly KnownServer[]): readonly KnownServer[] {
   return order.filter((other) => other.isSuperseded && losesLess(other, server));
 }
 

@@ -154,6 +154,15 @@ describe('without a primary, the furthest data is named', () => {
     expect(sayOutlook(assess(keys).outlook)).toContain('Only if it cannot start: beta lacks at least 2 kB');
   });
 
+  test('and if it cannot start, an earlier primary is not passed over for a standby that has less', () => {
+    const fallbackIn = (beta: Member): string => {
+      const keys = keysOf({ alpha: stopped({ end: end + 2_048n }), gamma: stopped({ timeline: 2 }), beta });
+      return textOf(vacancyHint(keys, rankingIn(keys))).split('Only if it cannot start: ')[1]!;
+    };
+    expect(fallbackIn(standby())).toMatch(/^decide which data to keep: alpha .* or beta /);
+    expect(fallbackIn(standby({ receiveLsn: end + 2_048n }))).toContain('slotkeeper promote');
+  });
+
   test('which is that of the standby after the first half of a switchover', () => {
     const keys = keysOf({ alpha: stopped({ end: end - 8n }), beta: standby() });
     expect(firstSteps(keys)).toEqual(['promote beta']);
