@@ -136,7 +136,7 @@ groups:
           severity: warning
         annotations:
           summary: A failover of {{ $labels.scope }} would lose an undeclared slot
-          description: 'Run `slotkeeper edit-config --set ''slots.<slot>={"type":"logical","database":"<database>","plugin":"<plugin>"}''`. The hint has the exact command. If the slot need not survive a failover, add its name to `ignore_slots`; beside Patroni, set a `failover_slots.synchronize_slot_names` that does not match it. Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16'
+          description: 'Run `slotkeeper edit-config --set ''slots.<slot>={"type":"logical","database":"<database>","plugin":"<plugin>"}''`. The hint has the exact command. If the slot need not survive a failover, add its name to `ignore_slots`; beside Patroni, set a `failover_slots.synchronize_slot_names` that does not match it. Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Commits that need that standby wait meanwhile'
           runbook_url: '{{ with query "slotkeeper_info" }}{{ . | first | label "runbook" }}{{ else }}docs/runbook.md{{ end }}#slot_unprotected'
       - alert: SlotkeeperConsumerBehind
         expr: slotkeeper_slot_consumer_lag_bytes > 10 * 1024 ^ 3 unless on (scope, name) patroni_replica == 1

@@ -107,7 +107,7 @@ const fields = object(
       optional(choice('allow', 'never'), defaults.restart),
       {
         fallback:
-          '`allow` below 16, with `method: file_copy`, and with `ha: manage` unless `method` is `template`; else `never`',
+          '`allow` below 16, with `method: file_copy`, and with `ha: manage` unless `method` is `template`; else `never`. Unless it is set, a restart waits while it would stop commits for long',
       },
     ),
     template_databases: setting(

@@ -235,6 +235,8 @@ export interface ServerLook {
   readonly checkpointerListens: boolean;
   /** The server's error for a new login of the agent, whose open session still works. */
   readonly refusesNewLogins?: string;
+  /** Standby: where replay would begin after a restart. */
+  readonly redoLsn?: Lsn;
   /** A restarted standby may have WAL in `pg_wal` beyond `receivedLsn`, because replay has not reached its end yet. */
   readonly replaysOwnWal?: true;
   /** About where that WAL ends, if `recovery_min_apply_delay` keeps replay from showing it. */

@@ -40,7 +40,7 @@ import { act, hold, type Intent } from '../../turn/intent.ts';
 import { freshLook, holdsLeader, ownUpstream, sessionId, timesOf } from '../../turn/select.ts';
 import { isOutdated } from '../../turn/snapshot-restore.ts';
 import type { ConsulView, View } from '../../turn/view.ts';
-import { reportedCommitRoles } from '../view/commit-role.ts';
+import { hasNoSpareStandby, reportedCommitRoles } from '../view/commit-role.ts';
 import { statusTokens } from '../view/memory.ts';
 import { heardOfOthers } from '../view/other-servers.ts';
 import { wantedHistory } from './history.ts';
@@ -123,6 +123,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
       ...(lagging.size === 0 ? {} : { laggingStandbys: lagging }),
       ...(commitRoles.size === 0 ? {} : { commitRoles }),
+      ...(commitRoles.size > 0 && hasNoSpareStandby(view) ? { hasNoSpareStandby: true } : {}),
       ...(consumers.size === 0 ? {} : { consumers }),
       ...(progress === null ? {} : { progress }),
       ...(heard.size === 0 ? {} : { heard }),

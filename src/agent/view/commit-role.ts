@@ -1,6 +1,7 @@
 import { listedRole } from '../../cluster/quorum.ts';
 import { isSyncStandby, synchronyIn } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { requiredCount } from '../../domain/commit-rule.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import type { CommitRole } from '../../domain/service.ts';
 import { configOf, freshLook, ownUpstream, physicalSlots } from '../../turn/select.ts';
@@ -28,6 +29,14 @@ export function reportedCommitRoles(view: View): ReadonlyMap<string, CommitRole>
       return isStandby && role !== undefined ? [[slotName ?? applicationName, role] as const] : [];
     }),
   );
+}
+
+/** Whether commits on this primary wait for every standby that is able to confirm them. */
+export function hasNoSpareStandby(view: View): boolean {
+  const look = freshLook(view.local);
+  if (look === null || look.settings.synchronousStandbyNames.trim() === '') return false;
+  const able = look.replication.filter(({ state, syncState }) => state === 'streaming' && syncState !== 'async');
+  return able.length <= requiredCount(look.settings.synchronousStandbyNames);
 }
 
 function isListOfOthers(view: View, { settings }: ServerLook): boolean {

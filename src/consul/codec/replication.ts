@@ -19,7 +19,7 @@ const knownRoles: readonly CommitRole[] = ['sync', 'quorum', 'async'];
 
 type ReplicationExtras = Pick<
   MemberExtras,
-  'knowsQuorum' | 'dataId' | 'vote' | 'silentStandbys' | 'laggingStandbys' | 'commitRoles'
+  'knowsQuorum' | 'dataId' | 'vote' | 'silentStandbys' | 'laggingStandbys' | 'commitRoles' | 'hasNoSpareStandby'
 >;
 
 /** The fields of a member key's `slotkeeper` object for synchronous and silent standbys. */
@@ -41,6 +41,7 @@ export function readReplicationExtras(object: JsonObject, complain: Complain): R
   );
   return {
     ...(commitRoles.size === 0 ? {} : { commitRoles }),
+    ...(flagField(object, 'no_spare_standby', complain, place) === true ? { hasNoSpareStandby: true } : {}),
     ...(flagField(object, 'knows_quorum', complain, place) === true ? { knowsQuorum: true } : {}),
     ...(dataId === null ? {} : { dataId }),
     ...(vote === null ? {} : { vote }),
@@ -50,9 +51,10 @@ export function readReplicationExtras(object: JsonObject, complain: Complain): R
 }
 
 export function replicationExtrasToJson(extras: ReplicationExtras): JsonObject {
-  const { knowsQuorum, dataId, vote, silentStandbys, laggingStandbys, commitRoles } = extras;
+  const { knowsQuorum, dataId, vote, silentStandbys, laggingStandbys, commitRoles, hasNoSpareStandby } = extras;
   return {
     commit_roles: commitRoles === undefined ? null : mapToJson(commitRoles, (role) => role),
+    no_spare_standby: hasNoSpareStandby ?? null,
     data_id: dataId ?? null,
     knows_quorum: knowsQuorum ?? null,
     vote: vote === undefined ? null : { term: vote.term, timeline: vote.timeline, position: lsnToJson(vote.position) },

@@ -16,7 +16,7 @@ export function inScope({ text }: Command, scope: string | null, options = ''): 
 
 const ignoreLogical = 'ignore_slots+={type: logical}';
 const restartRisk =
-  'each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16';
+  'each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Commits that need that standby wait meanwhile';
 const aheadRisk = 'consumers can then get ahead of the next primary';
 
 export const configSteps = named({

@@ -199,7 +199,7 @@ export const slotProblems = {
   },
   restart_never: {
     means:
-      'Some slots cannot become ready on this standby until their consumers advance or you allow a restart. `failover_slots.restart` forbids the restart.',
+      'Some slots cannot become ready on this standby until their consumers advance or you allow a restart. `failover_slots.restart` forbids the restart, or is not set while the restart would stop commits (see `commits_would_wait`).',
     byItself: 'Each slot becomes ready once its consumer has advanced far enough.',
     cases: {
       either: [

@@ -15,6 +15,7 @@ const lookRow = z.object({
   flushedLsn: lsnText.nullish(),
   receivedLsn: lsnText.nullable(),
   replayedLsn: lsnText.nullable(),
+  redoLsn: lsnText.nullish(),
   replayPaused: z.boolean(),
   replayedAtMs: z.number().nullable(),
   walSegmentBytes: z.number().int().positive(),
@@ -246,6 +247,7 @@ SELECT (pg_catalog.json_build_object(
   'receivedLsn', CASE WHEN in_recovery
     THEN greatest(pg_catalog.pg_last_wal_receive_lsn(), pg_catalog.pg_last_wal_replay_lsn()) END,
   'replayedLsn', CASE WHEN in_recovery THEN pg_catalog.pg_last_wal_replay_lsn() END,
+  'redoLsn', CASE WHEN in_recovery THEN (SELECT redo_lsn FROM pg_catalog.pg_control_checkpoint()) END,
   'replaysOwnWal', replays_own_wal,
   'replayPaused', CASE WHEN in_recovery THEN pg_catalog.pg_is_wal_replay_paused() ELSE false END,
   'replayedAtMs', CASE WHEN in_recovery

@@ -11,6 +11,7 @@ import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, type FollowedSlot, ownUpstream, sessionId } from '../../turn/select.ts';
 import type { LocalView, View } from '../../turn/view.ts';
+import { wouldPauseCommits } from '../view/commit-pause.ts';
 import { mayRestartFor, methodsOf, whyNoRestart } from '../view/method.ts';
 import { followsRemoteSlots, remoteUpstream } from '../view/standby-cluster.ts';
 import { hasRoom, retentionObstacle, roomReason } from './budget.ts';
@@ -128,6 +129,7 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
   if (look.replayPaused) return { code: 'replay_paused' };
   const others = withoutOtherReplica(view, config);
   if (others !== null) return others;
+  if (wouldPauseCommits(view, look)) return { code: 'commits_would_wait' };
   const primary =
     view.consul.keys?.members.get(leaderName(view.consul.keys) ?? '')?.value?.extras?.serverVersionNum ?? null;
   if (primary !== null && majorOf(primary) !== majorOf(look.versionNum)) {

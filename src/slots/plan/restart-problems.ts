@@ -8,6 +8,7 @@ import { configOf, findSlot, type FollowedSlot } from '../../turn/select.ts';
 import { siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
 import { consumersOwnSlots } from '../view/cluster-slots.ts';
+import { wouldPauseCommits } from '../view/commit-pause.ts';
 import { needsReplacement } from '../view/copy-state.ts';
 import { excludedBecause } from '../view/exclusion.ts';
 import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../view/method.ts';
@@ -26,7 +27,8 @@ export const withoutRestarts = {
 export function restartProblems(view: View, look: ServerLook, followed: readonly FollowedSlot[]): readonly Problem[] {
   const isAllowed = mayRestartFor(view, look);
   const impossible = whyNoRestart(look);
-  if (isAllowed && impossible === null) return [];
+  const pausesCommits = isAllowed && wouldPauseCommits(view, look);
+  if (isAllowed && !pausesCommits && impossible === null) return [];
   const mayHaveCopies = excludedBecause(view) === null;
   const native = new Set(mayHaveCopies ? stuckNativeSlots(view, look) : []);
   // Patroni copies these itself. With the permission, both programs would restart the standby.
@@ -52,7 +54,7 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
   );
   return [
     ...(impossible === null || uncopied.size === 0 ? [] : [impossibleProblem(view, look, [...uncopied], impossible)]),
-    ...(forbidden.length === 0 ? [] : [forbiddenProblem(view, look, forbidden)]),
+    ...(forbidden.length === 0 ? [] : [forbiddenProblem(view, look, forbidden, pausesCommits)]),
   ];
 }
 
@@ -68,8 +70,14 @@ function heartbeatsFor(slots: readonly FollowedSlot[]): Advice {
 
 const mostDatabases = 2;
 
-function forbiddenProblem(view: View, look: ServerLook, slots: readonly FollowedSlot[]): Problem {
+function forbiddenProblem(
+  view: View,
+  look: ServerLook,
+  slots: readonly FollowedSlot[],
+  pausesCommits: boolean,
+): Problem {
   const names = namesOf(slots);
+  const restart = pausesCommits ? 'a restart, during which commits wait' : 'a restart';
   const allow = step.allowRestart(configOf(view)?.patroni?.dropsCopies === true);
   // Before PostgreSQL 16, a missing copy always needs a restart. A consumer's progress helps only a copy that exists.
   const isOnlyWay =
@@ -78,7 +86,7 @@ function forbiddenProblem(view: View, look: ServerLook, slots: readonly Followed
     code: 'restart_never',
     subject: names,
     severity: 'warning',
-    what: `slots cannot become ready here until ${isOnlyWay ? '' : 'their consumers advance or '}you allow a restart: ${names}`,
+    what: `slots cannot become ready here until ${isOnlyWay ? '' : 'their consumers advance or '}you allow ${restart}: ${names}`,
     fix: isOnlyWay
       ? hints.restart_never.restart(siteOf(view), allow)
       : hints.restart_never.either(siteOf(view), heartbeatsFor(slots), allow),

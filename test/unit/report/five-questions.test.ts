@@ -25,7 +25,7 @@ const answers: Readonly<Partial<Record<StateName, readonly [sentence: string, re
     'If the primary (node1) died now: node2 takes over in about 3 s (30 s if the host is gone); 2 of 4 slots survive. Slots billing and search ' +
       'would be lost, because they are not on node2 yet. Hint: let its consumer read a new change, or run ' +
       '`slotkeeper edit-config --set failover_slots.restart=allow`. ' +
-      'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Without postgresql.commands, a server that systemd started then runs outside its unit.',
+      'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Commits that need that standby wait meanwhile. Without postgresql.commands, a server that systemd started then runs outside its unit.',
     'possible, but no standby can take over meanwhile: node3 cannot lead: it is 858 MB behind, and maximum_lag_on_failover allows 1 MB',
   ],
   'a lone standby far behind': [

@@ -34,6 +34,7 @@ export interface SeenOnDisk {
  */
 export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): ServerLook {
   const flushedLsn = lsn(row.flushedLsn ?? null);
+  const redoLsn = lsn(row.redoLsn ?? null);
   return {
     systemIdentifier: row.systemIdentifier,
     versionNum: row.versionNum,
@@ -45,6 +46,7 @@ export function serverLook(row: LookRow, timeline: number, seen: SeenOnDisk): Se
     ...(flushedLsn === null ? {} : { flushedLsn }),
     receivedLsn: lsn(row.receivedLsn),
     replayedLsn: lsn(row.replayedLsn),
+    ...(redoLsn === null ? {} : { redoLsn }),
     replayPaused: row.replayPaused,
     replayedAtWallMs: row.replayedAtMs,
     receiver: row.receiver,

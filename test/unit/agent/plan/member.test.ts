@@ -123,6 +123,24 @@ describe('the service', () => {
     expect(plan(managed('alpha')).member.extras?.commitRoles).toBeUndefined();
   });
 
+  test.for<[string, string[], true | undefined]>([
+    ['beta', ['sync', 'async'], true],
+    ['beta, gamma', ['sync', 'potential'], undefined],
+    ['ANY 1 (*)', ['quorum', 'quorum'], undefined],
+    ['ANY 2 (*)', ['quorum', 'quorum'], true],
+    ['', ['async', 'async'], undefined],
+  ])('of a primary says whether the list "%s" has no spare standby', ([synchronousStandbyNames, states, expected]) => {
+    const unknown = { clientAddress: null, sentLsn: null, replayLsn: null, sinceWallMs: null, slotName: null };
+    const replication = states.map((syncState, at) => ({
+      ...unknown,
+      applicationName: `standby${at}`,
+      state: 'streaming',
+      syncState,
+    }));
+    const settings = { ...aView('alpha').local.look!.settings, synchronousStandbyNames };
+    expect(plan(withLook('alpha', { replication, settings })).member.extras?.hasNoSpareStandby).toBe(expected);
+  });
+
   test('is registered once, and again when its role changes', () => {
     const view = registered(aView('beta'));
     expect(kindsOf(view)).not.toContain('register_service');

@@ -64,7 +64,7 @@ describe('slotkeeper leads', () => {
       'If the primary (alpha) died now: beta takes over in about 3 s (30 s if the host is gone); 2 of 3 slots survive. ' +
         'Slot billing would be lost, because it is not on beta yet. Hint: let its consumer read a new change, ' +
         'or run `slotkeeper edit-config --set failover_slots.restart=allow`. ' +
-        'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Without postgresql.commands, a server that systemd started then runs outside its unit.',
+        'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Commits that need that standby wait meanwhile. Without postgresql.commands, a server that systemd started then runs outside its unit.',
     );
   });
 

@@ -178,6 +178,42 @@ describe('while the other standby has been missing for long', () => {
   ])('a standby is restarted if %s', ([, view]) => {
     expect(kindsOf(view)).toContain('copy_slots');
   });
+
+  describe('and has been forgotten', () => {
+    const replaying = (view: View, megabytes: bigint): View => {
+      const look = { ...view.local.look!, redoLsn: 0n, replayedLsn: megabytes * 1_024n * 1_024n };
+      return { ...view, local: { ...view.local, look } };
+    };
+    const alone = (role: CommitRole, over: Partial<View> = {}): View =>
+      withMember(withCommitRole(role, over, []), 'alpha', {}, { hasNoSpareStandby: true });
+    const strict = (): View => {
+      const lead = { ...aConfig().lead, synchronousMode: true, synchronousModeStrict: true };
+      const view = withCommitRole('async', { config: aConfig({ lead }) }, []);
+      const keys = { ...view.consul.keys!, sync: aKey({ leader: 'alpha', standbys: ['beta'] }) };
+      return { ...view, consul: { ...view.consul, keys } };
+    };
+    const withGamma = (nosync: boolean): View =>
+      withMember(strict(), 'gamma', { tags: { ...aMember('gamma').tags, nosync } });
+
+    test.for<[string, View]>([
+      ['the only listed standby', alone('sync')],
+      ['a standby of a quorum without a spare', alone('quorum')],
+      ['the only standby in strict mode', strict()],
+      ['the only standby in strict mode that may be synchronous', withGamma(true)],
+    ])('%s is not restarted while it would replay much WAL', ([, view]) => {
+      expect(holdOf(replaying(view, 65n), 'copy of orders')).toContain('commits would wait');
+      expect(kindsOf(replaying(view, 64n))).toContain('copy_slots');
+    });
+
+    test.for<[string, View]>([
+      ['commits do not wait for it', alone('async')],
+      ['the primary has a spare standby', withCommitRole('sync', {}, [])],
+      ['strict mode can choose another', withGamma(false)],
+      ['the operator allows restarts', alone('sync', { config: aConfig({}, { restart: 'allow' }) })],
+    ])('a standby with much to replay is restarted if %s', ([, view]) => {
+      expect(kindsOf(replaying(view, 1_000n))).toContain('copy_slots');
+    });
+  });
 });
 
 test("one slot's trouble does not keep the others from being copied (S5)", () => {

@@ -117,7 +117,7 @@ test('a missing copy before PostgreSQL 16 needs the permission to restart, unles
   const view = started({ look: { slots: [], versionNum: 150_013 }, restart: 'never' });
   expect(textOf(problemsOf(view).find(({ code }) => code === 'restart_never')?.fix ?? null)).toBe(
     'run `slotkeeper edit-config --set failover_slots.restart=allow`. ' +
-      'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Without postgresql.commands, a server that systemd started then runs outside its unit',
+      'Risk: each standby restarts once for a slot that needs a file copy, as every slot does before PostgreSQL 16. Commits that need that standby wait meanwhile. Without postgresql.commands, a server that systemd started then runs outside its unit',
   );
   const beside = (copies: string[]): View => ({
     ...view,
