@@ -43,13 +43,16 @@ export function requiredCount(setting: string): number {
   return Number(countedList.exec(setting)?.[1] ?? 1);
 }
 
+/** The names in a valid `synchronous_standby_names`, without their quotes. They may include `*`. */
+export function listedNames(setting: string): readonly string[] {
+  const list = countedList.exec(setting)?.[2] ?? setting;
+  return [...list.matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)].map(([bare, quoted]) => quoted?.replaceAll('""', '"') ?? bare);
+}
+
 /** Parses a valid `synchronous_standby_names`. `FIRST n` guarantees no more than `ANY n`, and `*` guarantees nothing. */
 export function parseCommitRule(setting: string): CommitRule {
-  const [, count = '1', list = setting] = countedList.exec(setting) ?? [];
-  const names = [...list.matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)].map(
-    ([bare, quoted]) => quoted?.replaceAll('""', '"') ?? bare,
-  );
-  return names.includes('*') ? noRule : commitRule(Number(count), names);
+  const names = listedNames(setting);
+  return names.includes('*') ? noRule : commitRule(requiredCount(setting), names);
 }
 
 /** The rule as `ANY n (…)`. Like Patroni, it quotes only the names that need it. */

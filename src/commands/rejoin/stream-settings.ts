@@ -3,6 +3,7 @@
 import { configIn } from '../../cluster/config.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
+import { listedNames } from '../../domain/commit-rule.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import type { UrlAddress } from '../../domain/url.ts';
 import { conninfoOf, settingsOf } from '../../postgres/connection/conninfo.ts';
@@ -39,17 +40,13 @@ export function nameFor({ member, conninfo, clusterName, isCopied, awaitedNames 
   if (isCopied || keys.members.has(given)) return member;
   if (given !== '') return given;
   const implied = clusterName === '' ? 'walreceiver' : clusterName;
-  return wordsOf(awaitedNames).includes(implied.toLowerCase()) ? implied : member;
+  return listedNames(awaitedNames.toLowerCase()).includes(implied.toLowerCase()) ? implied : member;
 }
 
 /** Whether the primary waits for synchronous standbys, and a standby of this name cannot be one of them. */
 export function isLeftOut(name: string, awaitedNames: string): boolean {
-  const words = wordsOf(awaitedNames);
-  return awaitedNames !== '' && !words.includes('*') && !words.includes(name.toLowerCase());
-}
-
-function wordsOf(awaitedNames: string): readonly string[] {
-  return awaitedNames.toLowerCase().split(/[\s,()"]+/);
+  const names = listedNames(awaitedNames.toLowerCase());
+  return names.length > 0 && !names.includes('*') && !names.includes(name.toLowerCase());
 }
 
 /** The configured slot, unless it came with a copy of another member. Without one, a slot may be declared under the `streamName`. */

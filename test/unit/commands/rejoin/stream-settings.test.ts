@@ -53,6 +53,7 @@ test.each([
   ['*', false],
   ['ANY 1 (gamma, "Beta")', false],
   ['FIRST 1 (gamma)', true],
+  ['"beta two"', true],
 ])('synchronous standbys "%s" leave out beta: %s', (awaitedNames, expected) => {
   expect(isLeftOut('beta', awaitedNames)).toBe(expected);
 });
