@@ -37,6 +37,7 @@ const problemKinds: Readonly<Record<ProblemCode, AlertKind>> = {
   server_start_failed: 'harm',
   promotion_failed: 'harm',
   certificate_expired: 'harm',
+  config_invalid: 'harm',
 
   remote_slots: 'unchecked',
   format_too_new: 'unchecked',
@@ -131,7 +132,6 @@ const problemKinds: Readonly<Record<ProblemCode, AlertKind>> = {
   configuration_failed: 'transient',
   data_directory_foreign: 'transient',
   rest_failing: 'transient',
-  config_invalid: 'transient',
   config_deleted: 'transient',
   slot_key_invalid: 'transient',
   slot_keys_unsupported: 'transient',

@@ -109,6 +109,7 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
   test('reports a rejected configuration and a slot in its grace period, without a change of routing', async () => {
     await cluster().consul.request('PUT', '/v1/kv/service/test/config', '{"slots": {},}');
     await untilTexts('config_invalid');
+    await untilChecks(all, 'warning', 'config_invalid');
     await cluster().configure({ ...settings, slots: { orders: slot, audit: slot }, failover_slots: {} });
     await untilTexts('both slots survive');
     await cluster().configure({ ...settings, slots: { orders: slot } });
