@@ -6,7 +6,7 @@ slotkeeper:
     node2:
     node3:
   vars:
-    slotkeeper_package: '{{ playbook_dir }}/../../packages/slotkeeper_0.4.0_amd64.deb'
+    slotkeeper_package: '{{ playbook_dir }}/../../packages/slotkeeper_0.5.0_amd64.deb'
     slotkeeper_config:
       scope: shop
       ha: manage

@@ -435,4 +435,118 @@ export const releases: readonly Release[] = [
       },
     },
   },
+  {
+    commit: '459f414f',
+    version: '0.4.0',
+    variables:
+      'CONSUL_CACERT CONSUL_CAPATH CONSUL_CLIENT_CERT CONSUL_CLIENT_KEY CONSUL_HTTP_ADDR CONSUL_HTTP_AUTH CONSUL_HTTP_SSL CONSUL_HTTP_SSL_VERIFY CONSUL_HTTP_TOKEN CONSUL_HTTP_TOKEN_FILE CONSUL_NAMESPACE CONSUL_PARTITION CONSUL_TLS_SERVER_NAME PATRONI_CONSUL_CACERT PATRONI_CONSUL_CERT PATRONI_CONSUL_CHECKS PATRONI_CONSUL_CONSISTENCY PATRONI_CONSUL_DC PATRONI_CONSUL_FAST_FAILOVER PATRONI_CONSUL_HOST PATRONI_CONSUL_KEY PATRONI_CONSUL_PORT PATRONI_CONSUL_REGISTER_SERVICE PATRONI_CONSUL_SCHEME PATRONI_CONSUL_SERVICE_CHECK_INTERVAL PATRONI_CONSUL_SERVICE_CHECK_TLS_SERVER_NAME PATRONI_CONSUL_SERVICE_TAGS PATRONI_CONSUL_TOKEN PATRONI_CONSUL_TOKEN_FILE PATRONI_CONSUL_URL PATRONI_CONSUL_VERIFY PATRONI_CTL_CACERT PATRONI_CTL_CERTFILE PATRONI_CTL_INSECURE PATRONI_CTL_KEYFILE PATRONI_CTL_KEYFILE_PASSWORD PATRONI_LOGFORMAT PATRONI_LOG_DATEFORMAT PATRONI_LOG_DIR PATRONI_LOG_FILE_NUM PATRONI_LOG_FILE_SIZE PATRONI_LOG_FORMAT PATRONI_LOG_LEVEL PATRONI_LOG_MODE PATRONI_LOG_STATIC_FIELDS PATRONI_LOG_TYPE PATRONI_NAME PATRONI_NAMESPACE PATRONI_POSTGRESQL_BIN_DIR PATRONI_POSTGRESQL_BIN_PG_REWIND PATRONI_POSTGRESQL_CONFIG_DIR PATRONI_POSTGRESQL_CONNECT_ADDRESS PATRONI_POSTGRESQL_DATA_DIR PATRONI_POSTGRESQL_LISTEN PATRONI_POSTGRESQL_PGPASS PATRONI_POSTGRESQL_PROXY_ADDRESS PATRONI_REPLICATION_USERNAME PATRONI_RESTAPI_ALLOWLIST PATRONI_RESTAPI_ALLOWLIST_INCLUDE_MEMBERS PATRONI_RESTAPI_CAFILE PATRONI_RESTAPI_CERTFILE PATRONI_RESTAPI_CONNECT_ADDRESS PATRONI_RESTAPI_HTTPS_EXTRA_HEADERS PATRONI_RESTAPI_HTTP_EXTRA_HEADERS PATRONI_RESTAPI_KEYFILE PATRONI_RESTAPI_LISTEN PATRONI_RESTAPI_PASSWORD PATRONI_RESTAPI_USERNAME PATRONI_RESTAPI_VERIFY_CLIENT PATRONI_REWIND_PASSWORD PATRONI_REWIND_USERNAME PATRONI_SCOPE PATRONI_SITE PATRONI_SUPERUSER_CHANNEL_BINDING PATRONI_SUPERUSER_GSSENCMODE PATRONI_SUPERUSER_PASSWORD PATRONI_SUPERUSER_SSLCERT PATRONI_SUPERUSER_SSLCRL PATRONI_SUPERUSER_SSLCRLDIR PATRONI_SUPERUSER_SSLKEY PATRONI_SUPERUSER_SSLMODE PATRONI_SUPERUSER_SSLNEGOTIATION PATRONI_SUPERUSER_SSLPASSWORD PATRONI_SUPERUSER_SSLROOTCERT PATRONI_SUPERUSER_USERNAME PATRONI_admin_PASSWORD PGSSLCRL PGSSLMODE PGSSLROOTCERT SLOTKEEPER_HA',
+    files:
+      'archiveDraft archivedHistory authentication authenticationDraft backlogDraft barrier baseConf closed configNote copyEnvironment copyIntent copyPins copyWal drills environment extensionScript fallbackPins fileCopy guard holder innerGuard innerHolder keptLayout ledger log memberConf notReady pgpass program recovered recoveryWal rejectedVersion replacedData savedConfig scope segmentDraft settingsDraft slotNotes staging term unfinished upgrade upstream volumeOwner walSkip walSpool workingSettings workingVersion',
+    keys: 'beat config configStatus failover failsafe history initialize leader leaderHistory lease member optimeLeader removals restartTurn roster slotHistory slotKey slotRequests status sync terms upgradeProgress',
+    formats: { status: 2 },
+    can: [
+      'read_directory',
+      'run_without_file',
+      'read_loose_yaml',
+      'spell_names_as_patroni',
+      'skip_byte_order_mark',
+      'read_line_blocks',
+      'read_underscore_in_header',
+      'skip_reserved_options',
+      'ignore_misspelled_keys',
+      'use_own_node_prefix',
+      'commit_by_quorum',
+      'observe_removal_grace',
+    ],
+    settings: {
+      file: {
+        always: {
+          checks: {
+            consul: 'ssl http_auth enterprise_namespace partition capath tls_server_name',
+            'consul.checks': '*',
+            'restapi.allowlist': '*',
+            'restapi.http_extra_headers': '*',
+            'restapi.https_extra_headers': '*',
+            restapi: 'auth',
+            'postgresql.authentication.superuser':
+              'sslnegotiation gssencmode ssl_min_protocol_version ssl_max_protocol_version sslcertmode require_auth',
+          },
+          restricts: [
+            { refuses: 'key', of: 'consul.checks.* restapi.allowlist.*' },
+            { refuses: 'any', of: 'failover_slots citus' },
+          ],
+        },
+        observe: {
+          checks: { 'postgresql.commands': '* start stop restart' },
+          restricts: [{ refuses: 'key', of: 'postgresql.commands.*' }],
+        },
+        manage: {
+          checks: {
+            'postgresql.parameters': '*',
+            'postgresql.pg_hba': '*',
+            'postgresql.pg_ident': '*',
+            'postgresql.recovery_conf': '*',
+            'postgresql.create_replica_methods': '*',
+            'postgresql.create_replica_method': '*',
+            'postgresql.basebackup': '*',
+            postgresql: 'pg_hba_primary pg_hba_replica pg_hba_standby_leader',
+            'postgresql.pg_hba_primary': '*',
+            'postgresql.pg_hba_replica': '*',
+            'postgresql.pg_hba_standby_leader': '*',
+            'bootstrap.initdb': '*',
+            'bootstrap.users.*.options': '*',
+            'bootstrap.pg_hba': '*',
+          },
+          restricts: [
+            { refuses: 'any', of: 'postgresql.commands postgresql.krbsrvname' },
+            {
+              refuses: 'key',
+              of: 'postgresql.pg_hba.* postgresql.pg_ident.* postgresql.create_replica_methods.* postgresql.create_replica_method.* postgresql.pg_hba_primary.* postgresql.pg_hba_replica.* postgresql.pg_hba_standby_leader.* bootstrap.users.*.options.* bootstrap.pg_hba.*',
+            },
+          ],
+        },
+      },
+      cluster: {
+        always: {
+          checks: {
+            ignore_slots: '*',
+            failover_slots:
+              'method restart template_databases synchronize_slot_names drop_extra_slots standby_slot_names standby_slots_min_confirmed standby_slots_max_lag standby_slots_grace move_idle_slots removal_grace recreate_lost',
+            'failover_slots.template_databases': '*',
+          },
+          restricts: [
+            {
+              refuses: 'on_off',
+              of: 'slots slots.* failover_slots.slots failover_slots.slots.* permanent_slots permanent_slots.* permanent_replication_slots permanent_replication_slots.*',
+            },
+            { refuses: 'key', of: 'ignore_slots.* failover_slots.* failover_slots.template_databases.*' },
+          ],
+        },
+        observe: { checks: {}, restricts: [] },
+        manage: {
+          checks: {
+            'postgresql.parameters': '*',
+            'postgresql.pg_hba': '*',
+            'postgresql.pg_ident': '*',
+            postgresql: 'pg_hba_primary pg_hba_replica pg_hba_standby_leader pre_promote',
+            'postgresql.pg_hba_primary': '*',
+            'postgresql.pg_hba_replica': '*',
+            'postgresql.pg_hba_standby_leader': '*',
+            'postgresql.recovery_conf': '*',
+            'standby_cluster.create_replica_methods': '*',
+          },
+          restricts: [
+            {
+              refuses: 'on_off',
+              of: 'postgresql postgresql.parameters postgresql.pg_hba postgresql.pg_ident postgresql.pg_hba_primary postgresql.pg_hba_replica postgresql.pg_hba_standby_leader postgresql.recovery_conf standby_cluster',
+            },
+            {
+              refuses: 'key',
+              of: 'postgresql.pg_hba.* postgresql.pg_ident.* postgresql.pg_hba_primary.* postgresql.pg_hba_replica.* postgresql.pg_hba_standby_leader.* standby_cluster.create_replica_methods.*',
+            },
+          ],
+        },
+      },
+    },
+  },
 ];
