@@ -81,6 +81,7 @@ const problemKinds: Readonly<Record<ProblemCode, AlertKind>> = {
   slot_retains_wal: 'transient',
   restart_impossible: 'transient',
   restart_never: 'transient',
+  restart_stops_commits: 'transient',
   consumer_on_standby: 'transient',
   standby_slot_unused: 'transient',
   slot_left_behind: 'transient',

@@ -123,7 +123,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
       ...(lagging.size === 0 ? {} : { laggingStandbys: lagging }),
       ...(commitRoles.size === 0 ? {} : { commitRoles }),
-      ...(commitRoles.size > 0 && hasNoSpareStandby(view) ? { hasNoSpareStandby: true } : {}),
+      ...(hasNoSpareStandby(view) ? { hasNoSpareStandby: true } : {}),
       ...(consumers.size === 0 ? {} : { consumers }),
       ...(progress === null ? {} : { progress }),
       ...(heard.size === 0 ? {} : { heard }),

@@ -19,8 +19,8 @@ const commitRoles: ReadonlyMap<string, CommitRole> = new Map([
  * `synchronous_standby_names`, only the primary knows which of them are synchronous.
  */
 export function reportedCommitRoles(view: View): ReadonlyMap<string, CommitRole> {
-  const look = freshLook(view.local);
-  if (look?.role !== 'primary' || (view.self.ha === 'manage' && !isListOfOthers(view, look))) return new Map();
+  const look = reportingLook(view);
+  if (look === null) return new Map();
   const physical = new Set(physicalSlots(look).map(({ name }) => name));
   return new Map(
     look.replication.flatMap(({ slotName, applicationName, state, syncState }) => {
@@ -33,10 +33,16 @@ export function reportedCommitRoles(view: View): ReadonlyMap<string, CommitRole>
 
 /** Whether commits on this primary wait for every standby that is able to confirm them. */
 export function hasNoSpareStandby(view: View): boolean {
-  const look = freshLook(view.local);
+  const look = reportingLook(view);
   if (look === null || look.settings.synchronousStandbyNames.trim() === '') return false;
   const able = look.replication.filter(({ state, syncState }) => state === 'streaming' && syncState !== 'async');
   return able.length <= requiredCount(look.settings.synchronousStandbyNames);
+}
+
+/** Null = this is no primary, or its standbys are in the key `sync`. */
+function reportingLook(view: View): ServerLook | null {
+  const look = freshLook(view.local);
+  return look?.role === 'primary' && (view.self.ha !== 'manage' || isListOfOthers(view, look)) ? look : null;
 }
 
 function isListOfOthers(view: View, { settings }: ServerLook): boolean {

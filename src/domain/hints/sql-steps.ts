@@ -28,6 +28,8 @@ const statements = named({
   /** The file's last line may lack its newline. */
   admitLogin: (member: string = '<member>', line: string = '<line>', file: string = 'pg_hba.conf') =>
     run(shell`printf '\\n%s\\n' ${line} >> ${file}`, onHost(member, 'server')),
+  checkpoint: () => run(sql`CHECKPOINT;`, sqlOnPrimary()),
+  restartpoint: (member: string = '<member>') => run(sql`CHECKPOINT;`, sqlOn(member)),
   resumeReplay: (member: string = '<member>') =>
     run(sql`SELECT pg_wal_replay_resume();`, sqlOn(member), 'a standby shuts down if it paused for too low a limit'),
 

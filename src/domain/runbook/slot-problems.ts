@@ -199,7 +199,7 @@ export const slotProblems = {
   },
   restart_never: {
     means:
-      'Some slots cannot become ready on this standby until their consumers advance or you allow a restart. `failover_slots.restart` forbids the restart, or is not set while the restart would stop commits (see `commits_would_wait`).',
+      'Some slots cannot become ready on this standby until their consumers advance or you allow a restart. `failover_slots.restart` forbids the restart.',
     byItself: 'Each slot becomes ready once its consumer has advanced far enough.',
     cases: {
       either: [
@@ -220,6 +220,25 @@ export const slotProblems = {
       '`failover_slots.restart: never` also prevents turning `hot_standby_feedback` off and on (see `link_protects_less`). Both steps wait during a pause.',
       'A second file copy of the same slot waits 10 seconds, and each further one four times as long, up to an hour.',
     ],
+  },
+  restart_stops_commits: {
+    means:
+      'Some slots need a restart of a synchronous standby that no other can replace. Commits would wait until it has replayed its WAL since the last restartpoint.',
+    byItself: 'The copy is made as soon as that is at most 64 MB, or another standby can confirm commits.',
+    cases: {
+      replay: [
+        'If replay is not delayed',
+        ({ member }) =>
+          hint`${step.checkpoint()}, and then ${step.restartpoint(member)}. If the problem stays, repeat both at a quiet moment, and then ${step.allowRestart(false)}`,
+      ],
+      delay: [
+        'With `recovery_min_apply_delay`',
+        'remove recovery_min_apply_delay on this standby until it has the slots, or make another standby synchronous',
+      ],
+    },
+    inShort: 'shorten the restart of that standby, as `slotkeeper explain restart_stops_commits` describes',
+    over: slotsSayReady,
+    details: ['`failover_slots.restart: allow` ends this check for all later slots too, until you remove the setting.'],
   },
   consumer_on_standby: {
     means:

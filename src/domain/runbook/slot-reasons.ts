@@ -241,11 +241,8 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     toDo: hint`${example.allowRestart()}. The standbys restart one at a time.`,
   },
   commits_would_wait: {
-    means:
-      'Copying the slot requires a restart of a synchronous standby that no other can replace. Commits would wait until it has replayed more than 64 MB of WAL.',
-    byItself: 'The copy is made as soon as a restartpoint leaves less to replay.',
-    toDo: hint`At a quiet moment, ${example.allowRestart()}.`,
-    details: ['A `CHECKPOINT` on the primary, followed by one on the standby, shortens the replay.'],
+    means: 'Copying the slot requires a restart of this standby, during which commits would wait for a long time.',
+    toDo: 'See the problem `restart_stops_commits`.',
   },
   copy_failed: {
     means: 'The slot could not be copied to this standby. The message says why.',

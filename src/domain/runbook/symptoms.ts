@@ -150,6 +150,7 @@ export const symptoms: readonly Symptom[] = [
       'slot_without_standby',
       'slot_unprotected',
       'restart_never',
+      'restart_stops_commits',
       'restart_impossible',
       'primary_slot_name',
       'hot_standby_feedback',

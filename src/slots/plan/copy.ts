@@ -129,7 +129,7 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
   if (look.replayPaused) return { code: 'replay_paused' };
   const others = withoutOtherReplica(view, config);
   if (others !== null) return others;
-  if (wouldPauseCommits(view, look)) return { code: 'commits_would_wait' };
+  if (wouldPauseCommits(view, look) !== false) return { code: 'commits_would_wait' };
   const primary =
     view.consul.keys?.members.get(leaderName(view.consul.keys) ?? '')?.value?.extras?.serverVersionNum ?? null;
   if (primary !== null && majorOf(primary) !== majorOf(look.versionNum)) {

@@ -27,8 +27,8 @@ export const withoutRestarts = {
 export function restartProblems(view: View, look: ServerLook, followed: readonly FollowedSlot[]): readonly Problem[] {
   const isAllowed = mayRestartFor(view, look);
   const impossible = whyNoRestart(look);
-  const pausesCommits = isAllowed && wouldPauseCommits(view, look);
-  if (isAllowed && !pausesCommits && impossible === null) return [];
+  const pausesCommits = isAllowed && wouldPauseCommits(view, look) === true;
+  if (isAllowed && impossible === null && !pausesCommits) return [];
   const mayHaveCopies = excludedBecause(view) === null;
   const native = new Set(mayHaveCopies ? stuckNativeSlots(view, look) : []);
   // Patroni copies these itself. With the permission, both programs would restart the standby.
@@ -48,13 +48,14 @@ export function restartProblems(view: View, look: ServerLook, followed: readonly
     return method === 'file_copy' || (method === 'template' && templateFor(look, slot).kind === 'newer');
   };
   const uncopied = new Set(followed.filter(needsCopy));
+  if (pausesCommits && impossible === null) return uncopied.size === 0 ? [] : [pauseProblem(view, look, [...uncopied])];
   // Feedback is renewed over SQL, which needs only the permission.
   const forbidden = followed.filter(
     (slot) => (impossible === null && uncopied.has(slot)) || (!isAllowed && needsNewFeedback(view, look, slot)),
   );
   return [
     ...(impossible === null || uncopied.size === 0 ? [] : [impossibleProblem(view, look, [...uncopied], impossible)]),
-    ...(forbidden.length === 0 ? [] : [forbiddenProblem(view, look, forbidden, pausesCommits)]),
+    ...(forbidden.length === 0 ? [] : [forbiddenProblem(view, look, forbidden)]),
   ];
 }
 
@@ -70,14 +71,8 @@ function heartbeatsFor(slots: readonly FollowedSlot[]): Advice {
 
 const mostDatabases = 2;
 
-function forbiddenProblem(
-  view: View,
-  look: ServerLook,
-  slots: readonly FollowedSlot[],
-  pausesCommits: boolean,
-): Problem {
+function forbiddenProblem(view: View, look: ServerLook, slots: readonly FollowedSlot[]): Problem {
   const names = namesOf(slots);
-  const restart = pausesCommits ? 'a restart, during which commits wait' : 'a restart';
   const allow = step.allowRestart(configOf(view)?.patroni?.dropsCopies === true);
   // Before PostgreSQL 16, a missing copy always needs a restart. A consumer's progress helps only a copy that exists.
   const isOnlyWay =
@@ -86,10 +81,22 @@ function forbiddenProblem(
     code: 'restart_never',
     subject: names,
     severity: 'warning',
-    what: `slots cannot become ready here until ${isOnlyWay ? '' : 'their consumers advance or '}you allow ${restart}: ${names}`,
+    what: `slots cannot become ready here until ${isOnlyWay ? '' : 'their consumers advance or '}you allow a restart: ${names}`,
     fix: isOnlyWay
       ? hints.restart_never.restart(siteOf(view), allow)
       : hints.restart_never.either(siteOf(view), heartbeatsFor(slots), allow),
+  };
+}
+
+function pauseProblem(view: View, { settings }: ServerLook, slots: readonly FollowedSlot[]): Problem {
+  const names = namesOf(slots);
+  const { replay, delay } = hints.restart_stops_commits;
+  return {
+    code: 'restart_stops_commits',
+    subject: names,
+    severity: 'warning',
+    what: `slots need a restart of this standby, which would stop commits until it has replayed its WAL: ${names}`,
+    fix: settings.delaysReplay === true ? delay : replay(siteOf(view)),
   };
 }
 

@@ -1,30 +1,42 @@
 // Whether the restart for a file copy would stop commits for long.
 //
-// A restarted standby streams again only after it has replayed the WAL since its last restartpoint. On a busy cluster that takes
+// A restarted standby streams again only after it has replayed all its WAL since the last restartpoint. On a busy cluster that takes
 // minutes. If no other standby can confirm commits meanwhile, such a restart needs an explicit `restart: allow`.
 
-import { isListedByHand, isSyncStandby } from '../../cluster/sync.ts';
+import { roleOnPrimary } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
-import type { DynamicConfig } from '../../domain/config.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { configOf } from '../../turn/select.ts';
+import { configOf, ownUpstream } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 
 /** About as much as a server replays in a second. */
 const shortReplayBytes = 64n * 1_024n * 1_024n;
 
-export function wouldPauseCommits(view: View, { redoLsn, replayedLsn }: ServerLook): boolean {
+/** Null = unknown, because the leader does not report its standbys now. */
+export function wouldPauseCommits(view: View, look: ServerLook): boolean | null {
   const config = configOf(view);
   const { keys } = view.consul;
-  if (config?.failoverSlots.restart !== null || keys === null) return false;
-  if (redoLsn === undefined || replayedLsn === null || replayedLsn - redoLsn <= shortReplayBytes) return false;
-  return isIrreplaceable(keys, config, view.self.name);
+  if (config?.failoverSlots.restart !== null || keys === null || !replaysLong(look)) return false;
+  const leaderKey = keys.members.get(leaderName(keys) ?? '')?.value;
+  if (leaderKey?.state !== 'running') return null;
+  const { name, ha } = view.self;
+  const tags = keys.members.get(name)?.value?.tags;
+  if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
+  // A standby has no role during a break of its stream, although commits wait for it.
+  if (leaderKey.extras?.hasNoSpareStandby === true) return roleOnPrimary(keys, name) !== 'async';
+  const isStrict = ha === 'manage' && config.lead.synchronousMode && config.lead.synchronousModeStrict;
+  return isStrict && tags?.nosync !== true && !hasSuccessor(keys, name);
 }
 
-function isIrreplaceable(keys: ClusterKeys, { lead }: DynamicConfig, self: string): boolean {
-  const leader = leaderName(keys);
-  if (isListedByHand(keys, self)) return keys.members.get(leader ?? '')?.value?.extras?.hasNoSpareStandby === true;
-  const others = [...keys.members].filter(([name]) => name !== self && name !== leader);
-  const hasSuccessor = others.some(([, { value }]) => value?.tags.nosync !== true);
-  return lead.synchronousModeStrict && isSyncStandby(keys, self) && !hasSuccessor;
+function replaysLong({ redoLsn, receivedLsn, settings }: ServerLook): boolean {
+  if (settings.delaysReplay === true) return true;
+  return redoLsn !== undefined && receivedLsn !== null && receivedLsn - redoLsn > shortReplayBytes;
+}
+
+/** Whether `synchronous_mode` could choose another standby at once. */
+function hasSuccessor(keys: ClusterKeys, self: string): boolean {
+  return [...keys.members].some(([name, { session, value }]) => {
+    if (name === self || session === null || value?.state !== 'running' || value.tags.nosync) return false;
+    return value.replicationState === 'streaming' && value.extras?.upstream === leaderName(keys);
+  });
 }

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { untilSynchronous } from '../../support/cluster-state.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
 import { followHint, outputOf, takeStep } from '../../support/hints/follow.ts';
 import { configureWith, startObserved, untilCopied, untilRow } from '../../support/hints/observed.ts';
@@ -29,6 +30,29 @@ describe('hints that allow a restart, with ha: observe on PostgreSQL 15', () => 
       at: 'alpha',
       subject: 'slot_unprotected',
       afterwards: () => untilCopied(cluster(), 'orders', 'own'),
+    });
+  });
+
+  test('restart_stops_commits', async () => {
+    const [alpha, beta] = [cluster().member('alpha').server, cluster().member('beta').server];
+    const startTime = () => beta.query('select pg_postmaster_start_time() as at');
+    await alpha.alterSystem({ synchronous_standby_names: 'beta' });
+    await untilSynchronous(alpha, ['beta']);
+    for (let file = 0; file < 6; file += 1) await alpha.query('select txid_current(); select pg_switch_wal()');
+    const startedAt = await startTime();
+    await configureWith(cluster(), { own: { ...orders, plugin: 'pgoutput' }, late: orders });
+    await followHint(cluster(), {
+      steps: ['checkpoint', 'restartpoint'],
+      at: 'beta',
+      subject: 'restart_stops_commits',
+      first: async () => expect(await startTime()).toEqual(startedAt),
+      take: {
+        restartpoint: async (step) => {
+          await beta.untilReplayed(alpha);
+          await takeStep(cluster(), cluster().member('beta'), step);
+        },
+      },
+      afterwards: () => untilCopied(cluster(), 'late'),
     });
   });
 });

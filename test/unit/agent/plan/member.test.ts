@@ -128,6 +128,7 @@ describe('the service', () => {
     ['beta, gamma', ['sync', 'potential'], undefined],
     ['ANY 1 (*)', ['quorum', 'quorum'], undefined],
     ['ANY 2 (*)', ['quorum', 'quorum'], true],
+    ['beta', [], true],
     ['', ['async', 'async'], undefined],
   ])('of a primary says whether the list "%s" has no spare standby', ([synchronousStandbyNames, states, expected]) => {
     const unknown = { clientAddress: null, sentLsn: null, replayLsn: null, sinceWallMs: null, slotName: null };

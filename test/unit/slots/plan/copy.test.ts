@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
+import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
   aConfig,
@@ -181,7 +182,7 @@ describe('while the other standby has been missing for long', () => {
 
   describe('and has been forgotten', () => {
     const replaying = (view: View, megabytes: bigint): View => {
-      const look = { ...view.local.look!, redoLsn: 0n, replayedLsn: megabytes * 1_024n * 1_024n };
+      const look = { ...view.local.look!, redoLsn: 0n, receivedLsn: megabytes * 1_024n * 1_024n };
       return { ...view, local: { ...view.local, look } };
     };
     const alone = (role: CommitRole, over: Partial<View> = {}): View =>
@@ -189,29 +190,52 @@ describe('while the other standby has been missing for long', () => {
     const strict = (): View => {
       const lead = { ...aConfig().lead, synchronousMode: true, synchronousModeStrict: true };
       const view = withCommitRole('async', { config: aConfig({ lead }) }, []);
-      const keys = { ...view.consul.keys!, sync: aKey({ leader: 'alpha', standbys: ['beta'] }) };
-      return { ...view, consul: { ...view.consul, keys } };
+      return { ...view, self: { ...view.self, ha: 'manage' } };
     };
-    const withGamma = (nosync: boolean): View =>
-      withMember(strict(), 'gamma', { tags: { ...aMember('gamma').tags, nosync } });
+    const withGamma = (over: Partial<Member>, upstream = 'alpha'): View =>
+      withMember(strict(), 'gamma', { replicationState: 'streaming', ...over }, { upstream });
+    const withOwnTag = (view: View, tag: string): View =>
+      withMember(view, 'beta', { tags: { ...aMember('beta').tags, [tag]: true } });
+    const pauses = (view: View): boolean | null => wouldPauseCommits(view, view.local.look!);
 
-    test.for<[string, View]>([
-      ['the only listed standby', alone('sync')],
-      ['a standby of a quorum without a spare', alone('quorum')],
-      ['the only standby in strict mode', strict()],
-      ['the only standby in strict mode that may be synchronous', withGamma(true)],
-    ])('%s is not restarted while it would replay much WAL', ([, view]) => {
-      expect(holdOf(replaying(view, 65n), 'copy of orders')).toContain('commits would wait');
-      expect(kindsOf(replaying(view, 64n))).toContain('copy_slots');
+    test('the only synchronous standby is not restarted while it would replay much WAL', () => {
+      expect(holdOf(replaying(alone('sync'), 65n), 'copy of orders')).toContain('commits would wait');
+      expect(kindsOf(replaying(alone('sync'), 64n))).toContain('copy_slots');
+    });
+
+    test('nor while its replay is delayed', () => {
+      const view = alone('sync');
+      const look = { ...view.local.look!, settings: { ...view.local.look!.settings, delaysReplay: true as const } };
+      expect(holdOf({ ...view, local: { ...view.local, look } }, 'copy of orders')).toContain('commits would wait');
+    });
+
+    test("no standby with much to replay is restarted while the leader's poll fails", () => {
+      const view = replaying(withMember(alone('async'), 'alpha', { state: 'unknown' }), 65n);
+      expect(pauses(view)).toBeNull();
+      expect(kindsOf(view)).not.toContain('copy_slots');
     });
 
     test.for<[string, View]>([
-      ['commits do not wait for it', alone('async')],
+      ['in a quorum without a spare', alone('quorum')],
+      ['during a break of its stream', withMember(alone('sync'), 'alpha', {}, { commitRoles: new Map() })],
+      ['in strict mode', strict()],
+      ['in strict mode beside a nosync member', withGamma({ tags: { ...aMember('gamma').tags, nosync: true } })],
+      ['in strict mode beside a member without a stream', withGamma({ replicationState: null })],
+      ['in strict mode beside a stopped member', withGamma({ state: 'stopped' })],
+      ['in strict mode beside its own cascaded standby', withGamma({}, 'beta')],
+    ])('commits would wait for a standby %s', ([, view]) => {
+      expect(pauses(replaying(view, 65n))).toBe(true);
+    });
+
+    test.for<[string, View]>([
+      ['it is asynchronous', alone('async')],
       ['the primary has a spare standby', withCommitRole('sync', {}, [])],
-      ['strict mode can choose another', withGamma(false)],
+      ['it never streams', withOwnTag(alone('sync'), 'nostream')],
+      ['strict mode can choose another', withGamma({})],
+      ['strict mode never chooses it', withOwnTag(strict(), 'nosync')],
       ['the operator allows restarts', alone('sync', { config: aConfig({}, { restart: 'allow' }) })],
-    ])('a standby with much to replay is restarted if %s', ([, view]) => {
-      expect(kindsOf(replaying(view, 1_000n))).toContain('copy_slots');
+    ])('a standby with much to replay may restart if %s', ([, view]) => {
+      expect(pauses(replaying(view, 1_000n))).toBe(false);
     });
   });
 });
