@@ -1,4 +1,6 @@
+import process from 'node:process';
 import { afterAll, describe, expect, test } from 'vitest';
+import { slotkeeperScript } from '../../sandbox/cluster.ts';
 import type { SandboxProcess } from '../../sandbox/processes.ts';
 import { oneStandby, useCluster } from '../../support/cluster.ts';
 import { commandsOfPage, Operator, type Tokens } from '../../support/firstday/operator.ts';
@@ -80,6 +82,14 @@ describe.each([15, 18])('the first day beside Patroni on PostgreSQL %i', (major)
   });
 
   test("the hints of doctor protect it, and keep Patroni's ignore_slots", async () => {
+    for (const member of cluster().members.values()) {
+      const asked = (await operator.doctor(member)).map(
+        ({ advice }) => /pre_promote to `(.+?)`/.exec(advice ?? '')?.[1],
+      );
+      const hook = asked.find(Boolean)!.replace('slotkeeper', `${process.execPath} ${slotkeeperScript()}`);
+      await editFile(member, ({ postgresql }) => (postgresql['pre_promote'] = hook));
+      expect((await fetch(`${member.agent.restUrl}/reload`, { method: 'POST' })).status).toBe(202);
+    }
     await expect.poll(() => operator.followHints(), waiting).toEqual([]);
     await untilChecks('passing', /slot cdc survives/);
     const config = await operator.type(cluster().member('alpha'), 'consul kv get service/shop/config', tokens.reader);

@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { scopeKeys } from '../../../../src/consul/keys.ts';
@@ -69,9 +69,13 @@ describe('hints that restart a server or an agent, with ha: manage', { timeout: 
     expect(await standby.server.query('show fsync')).toEqual([{ fsync: 'on' }]);
   });
 
-  test('settings_reverted: the host gets the directory that it lacked, and the members are restarted', async () => {
+  test('settings_reverted: the obstacle on the host is removed, and the members are restarted', async () => {
     const [, standby] = await protectedPair(cluster());
     const sockets = join(standby.server.home, 'sockets');
+    // Only a start finds out that it cannot create its lock file there.
+    const obstacle = join(sockets, `.s.PGSQL.${standby.server.port}.lock`);
+    await makeOwned(sockets);
+    await makeOwned(obstacle);
     const directories = `${standby.server.home},${sockets}`;
     await editFile(standby, ({ postgresql }) => {
       Object.assign(postgresql['parameters'] as object, { unix_socket_directories: directories });
@@ -84,7 +88,7 @@ describe('hints that restart a server or an agent, with ha: manage', { timeout: 
       at: standby.name,
       subject: 'settings_reverted',
       runbook: { code: 'settings_reverted', values: {} },
-      first: () => makeOwned(sockets),
+      first: () => rmdir(obstacle),
     });
     await protectedPair(cluster());
     expect(await standby.server.query('show unix_socket_directories')).toEqual([
