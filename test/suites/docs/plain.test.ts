@@ -1,14 +1,12 @@
-import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, test } from 'vitest';
 import { Sandbox } from '../../sandbox/processes.ts';
+import { builtDeb } from '../../support/hosts/deb.ts';
 import { bootHosts, debianRoot, type Host } from '../../support/hosts/hosts.ts';
 import { played } from '../../support/docs/not-run.ts';
 import { play } from '../../support/docs/play.ts';
 import { startConsulOn, startReplication } from '../../support/hosts/replication.ts';
-
-const packages = fileURLToPath(new URL('../../../packages/', import.meta.url));
 
 /** Two hosts with PostgreSQL 15, the second one a standby, as somebody has them who reads the README. */
 describe('the documents, on hosts with plain replication', () => {
@@ -22,9 +20,8 @@ describe('the documents, on hosts with plain replication', () => {
     if (node1 === undefined || node2 === undefined) throw new Error('there are two hosts');
     await startConsulOn(hosts);
     await startReplication([node1, node2]);
-    const file = (await readdir(packages)).find((name) => name.endsWith('.deb')) ?? '';
     for (const host of hosts)
-      await host.set(`mkdir packages && cat > packages/${file}`, await readFile(join(packages, file)));
+      await host.set(`mkdir packages && cat > packages/${basename(builtDeb)}`, await readFile(builtDeb));
   });
   afterAll(() => sandbox.close());
 

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { programVersion } from '../../../src/commands/version.ts';
 import { findConsul } from '../../sandbox/locate.ts';
 import { run } from '../../sandbox/run.ts';
 
@@ -26,8 +27,8 @@ describe.each(['bookworm', 'trixie'])('on Debian %s', (release) => {
   afterAll(() => rm(root, { recursive: true, force: true }));
 
   const packed = async (end: string): Promise<string> => {
-    const name = (await readdir(packages)).find((file) => file.endsWith(end));
-    if (name === undefined) throw new Error(`packages/ has no *${end}: npm run package`);
+    const name = (await readdir(packages)).find((file) => file.includes(programVersion()) && file.endsWith(end));
+    if (name === undefined) throw new Error(`packages/ has no *${end} of this version: npm run package`);
     return name;
   };
 
@@ -61,7 +62,7 @@ describe.each(['bookworm', 'trixie'])('on Debian %s', (release) => {
     const rpm = (...words: readonly string[]): Promise<string> =>
       run('rpm', ['--root', root, '--nodeps', '--noscripts', ...words]);
     await rpm('--install', join(packages, await packed('.rpm')));
-    expect(await inside(['slotkeeper', '--version'])).toMatch(/^\d+\.\d+\.\d+\n$/);
+    expect(await inside(['slotkeeper', '--version'])).toBe(`${programVersion()}\n`);
     await rpm('--erase', 'slotkeeper');
     await expect(inside(['slotkeeper', '--version'])).rejects.toThrow('exit code 127');
   });
