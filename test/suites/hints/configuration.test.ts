@@ -34,7 +34,8 @@ describe('hints that allow a restart, with ha: observe on PostgreSQL 15', () => 
   });
 
   test('restart_stops_commits', async () => {
-    const [alpha, beta] = [cluster().member('alpha').server, cluster().member('beta').server];
+    const alpha = cluster().member('alpha').server;
+    const beta = cluster().member('beta').server;
     const startTime = () => beta.query('select pg_postmaster_start_time() as at');
     await alpha.alterSystem({ synchronous_standby_names: 'beta' });
     await untilSynchronous(alpha, ['beta']);
