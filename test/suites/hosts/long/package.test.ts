@@ -24,7 +24,7 @@ import {
 describe('the life of the .deb with ha: manage', () => {
   const site = useSite('node1', 'node2', 'node3');
   let load: Load;
-  const postmasters = (): Promise<readonly string[]> => Promise.all(site().members.map(postmasterPid));
+  const postmasters = (): Promise<readonly string[]> => Promise.all(site().members.map((host) => postmasterPid(host)));
 
   test('it is installed, and init takes over the running cluster', async () => {
     const { members, sandbox } = site();

@@ -63,7 +63,7 @@ describe('the Ansible role', () => {
     const { members, sandbox } = site();
     // The leader is the first host of the inventory.
     expect(await untilProtected(site())).toBe(members[0]);
-    const before = await Promise.all(members.map(postmasterPid));
+    const before = await Promise.all(members.map((host) => postmasterPid(host)));
     const variables = {
       slotkeeper_package: await debWithVersion('99.0.0', sandbox.folder),
       vault_rest_password: 'another',
@@ -77,6 +77,6 @@ describe('the Ansible role', () => {
     expect(steps).toEqual(['node2', 'node2', 'node3', 'node3', 'node1', 'node1']);
     await load.verify();
     expect(await untilProtected(site())).toBe(members[0]);
-    expect(await Promise.all(members.map(postmasterPid))).toEqual(before);
+    expect(await Promise.all(members.map((host) => postmasterPid(host)))).toEqual(before);
   });
 });
