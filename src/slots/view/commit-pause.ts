@@ -6,6 +6,7 @@
 import { roleOnPrimary } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, ownUpstream } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 
@@ -19,12 +20,13 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   if (config?.failoverSlots.restart !== null || keys === null || !replaysLong(look)) return false;
   const leaderKey = keys.members.get(leaderName(keys) ?? '')?.value;
   if (leaderKey?.state !== 'running') return null;
-  const { name, ha } = view.self;
+  const { name } = view.self;
   const tags = keys.members.get(name)?.value?.tags;
   if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
   // A standby has no role during a break of its stream, although commits wait for it.
   if (leaderKey.extras?.hasNoSpareStandby === true) return roleOnPrimary(keys, name) !== 'async';
-  const isStrict = ha === 'manage' && config.lead.synchronousMode && config.lead.synchronousModeStrict;
+  const { synchronousMode, synchronousModeStrict } = config.lead;
+  const isStrict = mandateOf(view.self).runsServer && synchronousMode && synchronousModeStrict;
   return isStrict && tags?.nosync !== true && !hasSuccessor(keys, name);
 }
 
