@@ -72,7 +72,8 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/^slotkeeper agent <file>/, 'the unit runs it; managed.test.ts leads a cluster by that option'],
   [/^slotkeeper agent --replace$/, 'it needs ha: manage, as in managed.test.ts'],
   [/^slotkeeper (?:failover|switchover|reinit|restart|resume)\b/, 'nothing leads here: operator.test.ts'],
-  [/^(?:slotkeeper connect|consul kv (?:get|put|delete))$/, 'only named, without what it needs'],
+  [/^(?:slotkeeper (?:connect|query)|consul kv (?:get|put|delete))$/, 'only named, without what it needs'],
+  [/ slotkeeper-connect$/, 'it needs a file of the reader: hosts/long/role-commands.test.ts'],
   [/^slotkeeper subscriptions /, 'there is no subscriber: subscriptions.test.ts'],
   [/@config\.json$/, 'a file of the reader'],
   [/^slotkeeper init .*--token-file /, 'Consul has no ACLs here: init-token.test.ts'],
@@ -85,7 +86,10 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
 const notAnswers: readonly (readonly [text: RegExp, why: string])[] = [
   [/^\s*restapi:/, "a part of the agent's file"],
   [/^\s*scrape_configs:/, "a file of Prometheus'"],
-  [/^\s*If the primary .*; slot\s+orders survives\.\s+Health: OK$/, 'an earlier page has removed that slot'],
+  [
+    /^\s*If the primary .*; slot\s+orders survives\.\s+Health: OK\s+The primary, node1, is down/,
+    'an earlier page has removed that slot, and the primary stays up',
+  ],
   [/^\s*Cloning node2 /, 'nothing is cloned'],
   [/^\s*\S+ \S+ UTC: \w+ took over /, 'the primary stays up'],
   [/^\s*CREATE SUBSCRIPTION/, 'SQL, which test:consumers runs'],
