@@ -69,6 +69,7 @@ const notRun: readonly (readonly [command: RegExp, why: string])[] = [
   [/acknowledged?[-_]loss /, 'no gap is recorded here: lost-changes.test.ts'],
   [/^slotkeeper remove /, 'agents run here: flush-remove.test.ts'],
   [/^slotkeeper promote(?: |$)/, 'the primary stays up: promote.test.ts'],
+  [/^slotkeeper (?:demote|rejoin)(?: |$)/, 'the primary stays up: hosts/long/role-commands.test.ts'],
   [/^slotkeeper agent <file>/, 'the unit runs it; managed.test.ts leads a cluster by that option'],
   [/^slotkeeper agent --replace$/, 'it needs ha: manage, as in managed.test.ts'],
   [/^slotkeeper (?:failover|switchover|reinit|restart|resume)\b/, 'nothing leads here: operator.test.ts'],
