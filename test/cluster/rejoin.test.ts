@@ -1,9 +1,10 @@
-import { appendFile, readdir } from 'node:fs/promises';
+import { appendFile, readdir, readFile, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { emptyFolder, makeOwned, writeOwned } from '../sandbox/base-backup.ts';
 import { timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
+import { editFile } from '../support/member-file.ts';
 import {
   type Application,
   applicationSlots,
@@ -28,6 +29,23 @@ describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, ()
     const checked = await slotkeeper(member('alpha'), 'demote', '--dry-run', '--json', '--candidate', 'gamma');
     expect(JSON.parse(checked)).toMatchObject({ successor: 'gamma', dry_run: true, stalled_consumers: [] });
     expect(await member('alpha').server.isInRecovery()).toBe(false);
+  });
+
+  test.for([
+    ['alpha', ['demote'], 'pg_controldata'],
+    ['beta', ['rejoin', '--rebuild', '--force'], 'pg_basebackup'],
+  ] as const)('on %s, %j leaves the server running if %s is missing', async ([name, args, missing]) => {
+    const { server, agent } = member(name);
+    const binDir = join(server.home, 'incomplete');
+    await makeOwned(binDir);
+    for (const program of await readdir(server.binDir))
+      if (program !== missing) await symlink(join(server.binDir, program), join(binDir, program));
+    const original = await readFile(agent.configFile, 'utf8');
+    await editFile(member(name), ({ postgresql }) => Object.assign(postgresql, { bin_dir: binDir }));
+    const { code, output } = await runCommand(member(name), args);
+    await writeOwned(agent.configFile, original);
+    expect(await server.isInRecovery()).toBe(name !== 'alpha');
+    expect([code, output]).toEqual([1, expect.stringContaining(`the program ${missing} is not in ${binDir}`)]);
   });
 
   test('a switchover loses no row, and the other members follow', async () => {

@@ -24,7 +24,7 @@ import { hasBeenStandby, markPrimary, signalFilesSince } from '../../postgres/fi
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { UsageError } from '../failure.ts';
 import { type Host, type HostOptions, onHost } from '../host/host-command.ts';
-import { howItStarts, startText, stopOnHost } from '../host/host-control.ts';
+import { expectInstalled, howItStarts, startText, stopOnHost } from '../host/host-control.ts';
 import { removeRecoveryTarget } from '../host/host-settings.ts';
 import { membersBeside, type Target } from '../promote/ask-servers.ts';
 import { toJson } from '../terminal/json.ts';
@@ -62,6 +62,7 @@ async function demoteOn(host: Host, options: DemoteOptions, terminal: Terminal):
   const { directory } = work.place;
   if (await hasBeenStandby(directory.root)) throw new Error(`${name} is a standby; run this on the primary's host`);
   await refuseSecondPrimary(host);
+  expectInstalled(work, 'pg_controldata');
   const successor = successorIn(keys, name, options.candidate);
   const stalled = stalledConsumersIn(keys);
   const start = await howItStarts(work, config.postgresql.control);

@@ -12,6 +12,7 @@ import { serverControl } from '../../postgres/control/control.ts';
 import { debianClusterIn } from '../../postgres/control/debian-cluster.ts';
 import type { ManagedContext } from '../../postgres/control/managed-context.ts';
 import { pause } from '../../postgres/control/pause.ts';
+import { whyNotInstalled } from '../../postgres/control/program.ts';
 import {
   restartingUnitOf,
   unitOf,
@@ -21,6 +22,7 @@ import {
 import { type StartEnvironment, startEnvironmentOf } from '../../postgres/control/start-environment.ts';
 import { postmasterPid, runningPostmaster } from '../../postgres/files/data-directory.ts';
 import { lastStartOn } from '../../postgres/files/last-start.ts';
+import type { Program } from '../../postgres/managed-settings.ts';
 import type { CommandLine, ControlSettings } from '../../postgres/settings.ts';
 import { signal as send } from '../../process/signals.ts';
 import { unitsStarting } from '../doctor/boot-units.ts';
@@ -35,6 +37,12 @@ export type HostStart =
   | { readonly kind: 'unknown' };
 
 const pollMs = 10;
+
+/** Call it before the server is stopped for a step that needs this program. */
+export function expectInstalled({ settings }: ManagedContext, program: Program): void {
+  const missing = whyNotInstalled(settings, program);
+  if (missing !== null) throw new Error(`${missing}; nothing was changed`);
+}
 
 /** Call it before the server is stopped, because a running one shows most. */
 export async function howItStarts({ place }: ManagedContext, control: ControlSettings): Promise<HostStart> {

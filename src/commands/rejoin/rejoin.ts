@@ -14,9 +14,17 @@ import { everything } from '../../manage/postgres/server/shutdown-progress.ts';
 import { unreadySlotsOf } from '../../cluster/slot-risk.ts';
 import { namesIn, postmasterPid, reloadPostmaster } from '../../postgres/files/data-directory.ts';
 import { hasBeenStandby, markPrimary, signalStandby } from '../../postgres/files/recovery-signal.ts';
+import type { Program } from '../../postgres/managed-settings.ts';
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { type Host, type HostOptions, onHost } from '../host/host-command.ts';
-import { type HostStart, howItStarts, startOnHost, startText, stopOnHost } from '../host/host-control.ts';
+import {
+  expectInstalled,
+  type HostStart,
+  howItStarts,
+  startOnHost,
+  startText,
+  stopOnHost,
+} from '../host/host-control.ts';
 import { configured, removeRecoveryTarget, writeSettings } from '../host/host-settings.ts';
 import { confirmed } from '../terminal/confirmation.ts';
 import { toJson } from '../terminal/json.ts';
@@ -44,6 +52,12 @@ const instead = {
   manage: 'they rejoin a member by themselves, and slotkeeper reinit rebuilds one',
 };
 
+/** What a step runs after it has stopped the server or removed its data. */
+const programsFor: Partial<Record<Possible['kind'], readonly Program[]>> = {
+  rewind: ['pg_rewind', 'pg_controldata'],
+  base_backup: ['pg_basebackup', 'pg_controldata'],
+};
+
 /** How long the command waits for the agent to verify the slots. */
 const readyWithinMs = 20_000;
 
@@ -64,6 +78,7 @@ async function rejoinOn(host: Host, options: RejoinOptions, terminal: Terminal):
     const own = step.discarded === null ? '' : ` It has ${discardedText(step.discarded)}.`;
     throw new Error(`${name} needs a new base backup: ${step.why}.${own} Run slotkeeper rejoin --rebuild`);
   }
+  for (const program of programsFor[step.kind] ?? []) expectInstalled(work, program);
   if (step.kind === 'rewind') await expectRewindGrants(host, primary);
   const replacesData = step.kind === 'base_backup' && step.replacesData;
   const isKeptAside = replacesData && (await expectRemovable(work));

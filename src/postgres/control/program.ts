@@ -1,8 +1,10 @@
 import { join } from 'node:path';
+import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { membersOf, type ProcessIdentity, spawnedWith } from '../../process/process-table.ts';
 import { signalGroup } from '../../process/signals.ts';
 import { runToEnd, type Command } from './command.ts';
+import { missingProgram } from './installed.ts';
 import { dropProtection } from './oom-protection.ts';
 import { pause } from './pause.ts';
 import type { ManagedServerSettings, Program, ProgramOption } from '../managed-settings.ts';
@@ -46,6 +48,15 @@ export async function runProgram(run: ProgramRun, clock: Clock, signal: AbortSig
 export function programFile(settings: ManagedServerSettings, program: Program): string {
   const name = settings.binNames[program] ?? program;
   return settings.binDir === null ? name : join(settings.binDir, name);
+}
+
+/** Why the program cannot be run; null = it is installed, or `bin_name` gives a path of its own. */
+export function whyNotInstalled(
+  { binDir, binNames }: Pick<ManagedServerSettings, 'binDir' | 'binNames'>,
+  program: Program,
+): string | null {
+  const name = binNames[program] ?? program;
+  return binDir === null && name.includes('/') ? null : missingProgram(name, binDir, process.env['PATH']);
 }
 
 export function longOptions(options: readonly ProgramOption[]): readonly string[] {

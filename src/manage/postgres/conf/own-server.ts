@@ -1,7 +1,6 @@
-import process from 'node:process';
 import { hiddenServerFix } from '../../../domain/hidden-server.ts';
 import { connect, type Connection, type ConnectOptions } from '../../../postgres/connection/client.ts';
-import { missingProgram } from '../../../postgres/control/installed.ts';
+import { whyNotInstalled } from '../../../postgres/control/program.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { dataDirectory, hasLockFile } from '../../../postgres/files/data-directory.ts';
 import { majorOnDisk } from '../../../postgres/files/recovery-signal.ts';
@@ -68,8 +67,7 @@ export async function refuseWithoutPrograms({
   binDir,
   binNames,
 }: Pick<ManagedServerSettings, 'dataDir' | 'binDir' | 'binNames'>): Promise<void> {
-  const name = binNames.postgres ?? 'postgres';
-  const missing = binDir === null && name.includes('/') ? null : missingProgram(name, binDir, process.env['PATH']);
+  const missing = whyNotInstalled({ binDir, binNames }, 'postgres');
   if (missing === null) return;
   // A server on this host still needs its lease, also while its package is being replaced.
   const { postmaster } = await findServer(dataDir);
