@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { emptyFolder } from '../../sandbox/base-backup.ts';
 import { timeoutMs, untilLeads, untilReady } from '../../support/cluster-state.ts';
 import { clusterForTest, oneStandby, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
-import { majorsOr } from '../../support/majors.ts';
+import { completePostgres } from '../../support/majors.ts';
 import { editFile } from '../../support/member-file.ts';
 import {
   type Application,
@@ -20,7 +20,7 @@ import {
 
 const rounds = 20;
 
-describe.each(majorsOr([15, 18]))('on PostgreSQL %i', { timeout: 20 * timeoutMs }, (major) => {
+describe.each(await completePostgres())('on PostgreSQL $major', { timeout: 20 * timeoutMs }, ({ major }) => {
   const cluster = useCluster({ members: oneStandby, major });
   const member = (name: string) => cluster().member(name);
   let application: Application;
@@ -107,6 +107,8 @@ describe.each(majorsOr([15, 18]))('on PostgreSQL %i', { timeout: 20 * timeoutMs 
     [/Taking/, 300, ['--rebuild']],
     [/Taking/, 700, ['--rebuild']],
   ])('rejoin completes after it was killed at %s and %i ms %j', async (line, afterMs, flags) => {
+    // The earlier tests leave gigabytes of WAL behind the idle slot, and `rejoin` fetches such WAL for one minute only.
+    await member(primary).server.query(`select pg_replication_slot_advance('idle', pg_current_wal_lsn())`);
     const former = member(await diverge());
     const before = await configurationOf(former.server);
     await runCommand(former, ['rejoin', '--force', ...flags], line, afterMs);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { restorePointsIn } from '../../../src/commands/backup/postgres/last-note.ts';
-import { parseLsn } from '../../../src/domain/lsn.ts';
+import { formatLsn, parseLsn } from '../../../src/domain/lsn.ts';
 import type { LocalServer } from '../../../src/postgres/port.ts';
 import { lastText } from '../../../src/slots/postgres/backup/restore-points.ts';
 import { decodeSlotBackup } from '../../../src/slots/postgres/backup/slot-backup.ts';
@@ -47,7 +47,10 @@ describe.each(await eachPostgres())('notes of slots in the WAL of PostgreSQL $ve
     await Promise.all(servers.map((server) => server.query('checkpoint')));
     setUpIn = await Promise.all(
       servers.map(async (server) => {
-        const [last] = await server.query<{ file: string }>('select pg_walfile_name(pg_switch_wal() - 1) as file');
+        // PostgreSQL 13 cannot subtract a number from a position.
+        const [end] = await server.query<{ lsn: string }>('select pg_switch_wal()::text as lsn');
+        const lastByte = formatLsn((parseLsn(end?.lsn ?? '') ?? 0n) - 1n);
+        const [last] = await server.query<{ file: string }>('select pg_walfile_name($1) as file', [lastByte]);
         return last?.file ?? '';
       }),
     );
