@@ -12,11 +12,13 @@ import {
   aKey,
   aLedger,
   aLogicalSlot,
+  aMember,
   aPhysicalSlot,
   aSelf,
   aStandbyLook,
   aView,
   nowWallMs,
+  sessionOf,
   someKeys,
 } from '../../../support/turns.ts';
 
@@ -106,10 +108,19 @@ describe('a missing copy says what it waits for', () => {
     versionNum: 160_010,
     ...copy({ name: templateName('shop'), confirmedFlushLsn }),
   });
+  const muchToReplay = { redoLsn: 0n, receivedLsn: 0x4000_0000n };
+  const withoutSpare = aMember('alpha', { extras: { ...aMember('alpha').extras!, hasNoSpareStandby: true } });
+  const members = new Map(someKeys().members).set('alpha', aKey(withoutSpare, { session: sessionOf('alpha') }));
+  const onlySynchronous = { config: aConfig({}, { restart: null }), ...keys({ members }) };
 
   test.each<[string, View, object | null]>([
     ['nothing but the file copy', standby({ slots: [] }, allowed), null],
     ['the permission to restart', standby({ slots: [] }, never), { code: 'restart_not_allowed' }],
+    [
+      'a restart that would not stop commits',
+      standby({ slots: [], ...muchToReplay }, onlySynchronous),
+      { code: 'commits_would_wait' },
+    ],
     [
       'a file copy that has failed',
       standby({ slots: [] }, { ...allowed, ...copyFailed }),
@@ -134,6 +145,7 @@ describe('a missing copy says what it waits for', () => {
   test.each<[string, Partial<ServerLook>, Partial<View>, string | object]>([
     ['is allowed', {}, allowed, 'allowed'],
     ['is not allowed', {}, never, 'not_allowed'],
+    ['would stop commits', muchToReplay, onlySynchronous, 'not_allowed'],
     ['has failed', {}, { ...allowed, ...copyFailed }, { failed: 'disk full' }],
     ['has failed, and is no longer allowed', {}, { ...never, ...copyFailed }, 'not_allowed'],
     ['is impossible', unrestartable, allowed, { failed: cannotRestart }],
