@@ -145,7 +145,8 @@ describe('a missing copy says what it waits for', () => {
   test.each<[string, Partial<ServerLook>, Partial<View>, string | object]>([
     ['is allowed', {}, allowed, 'allowed'],
     ['is not allowed', {}, never, 'not_allowed'],
-    ['would stop commits', muchToReplay, onlySynchronous, 'not_allowed'],
+    ['is the last resort', {}, { ...onlySynchronous, self: aSelf('beta', { ha: 'manage' }) }, 'allowed'],
+    ['would stop commits', muchToReplay, { ...onlySynchronous, self: aSelf('beta', { ha: 'manage' }) }, 'not_allowed'],
     ['has failed', {}, { ...allowed, ...copyFailed }, { failed: 'disk full' }],
     ['has failed, and is no longer allowed', {}, { ...never, ...copyFailed }, 'not_allowed'],
     ['is impossible', unrestartable, allowed, { failed: cannotRestart }],
