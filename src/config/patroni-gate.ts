@@ -1,4 +1,4 @@
-// After release 4.1.5, Patroni can keep `synchronized_standby_slots` equal to its synchronous standbys. With `ha: manage` nothing
+// After the 4.1 releases, Patroni can keep `synchronized_standby_slots` equal to its synchronous standbys. With `ha: manage` nothing
 // does that, so consumers would begin to get ahead of the standbys unless slotkeeper's own gate takes its place.
 import { truthOf } from '../base/truth.ts';
 import type { ConfigDocument } from '../domain/config-document.ts';

@@ -19,7 +19,7 @@ export function patroniGateFindings(view: View): readonly Finding[] {
       ...finding,
       state: 'warning',
       found: 'it lists no standby although manage_synchronized_standby_slots is on, so consumers do not wait',
-      fix: 'check that a synchronous standby streams, and that PostgreSQL is 17 or later and Patroni newer than 4.1.5; or set failover_slots.standby_slot_names',
+      fix: 'check that a synchronous standby streams, and that PostgreSQL is 17 or later and Patroni newer than 4.1; or set failover_slots.standby_slot_names',
     },
   ];
 }

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
 import { configIn } from '../../cluster/config.ts';
 import { currentStatus, seesNoKeys } from '../../cluster/members.ts';
@@ -51,7 +50,7 @@ export function describeGate(keys: ClusterKeys): string {
   if (extras === null) return `unknown: ${slotsUnknownBecause(keys) ?? 'the leader is not a slotkeeper agent'}`;
   const { gate } = extras;
   if (gate === null && isBesidePatroni(keys) && configIn(keys)?.patroniKeepsGate === true)
-    return 'left to Patroni by manage_synchronized_standby_slots, which Patroni 4.1.5 and older ignore';
+    return 'left to Patroni by manage_synchronized_standby_slots, which Patroni 4.1 and older ignore';
   if (gate === null)
     return 'not enforced: failover_slots.standby_slot_names is not set, so consumers wait for no standby';
   if (gate.enforcedBy === null)
@@ -81,7 +80,7 @@ export function describePromotion(entry: SlotHistoryEntry): string {
   const doubt = unknown === 0 ? '' : `; the consumers of ${inDoubt} may hold changes that the cluster lost`;
   const noGap = unknown + possibleGaps(entry).length === 0 ? 'no gap' : 'no known gap';
   const none = unknown + undone.length === 0 ? 'nothing lost' : noGap;
-  const losses = [...grouped(gaps, (gap) => (isProved(gap) ? 'lost' : 'may have missed'))];
+  const losses = [...Map.groupBy(gaps, (gap) => (isProved(gap) ? 'lost' : 'may have missed'))];
   const lost =
     gaps.length === 0 ? none : losses.map(([verb, group]) => `${slotNames(group)} ${verb} changes`).join('; ');
   const vain = undone.length === 0 ? '' : `; the consumers of ${slotNames(undone)} hold changes that the cluster lost`;
