@@ -29,6 +29,8 @@ export default tseslint.config(
       '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
       '@typescript-eslint/consistent-type-definitions': ['error', 'interface'],
       '@typescript-eslint/switch-exhaustiveness-check': ['error', { considerDefaultExhaustiveForUnions: true }],
+      // An annotation that repeats an inferred type still tells the reader.
+      '@typescript-eslint/no-unnecessary-type-annotations': 'off',
       'rxjs-x/finnish': [
         'error',
         { functions: false, methods: false, parameters: true, properties: true, variables: true },
@@ -36,6 +38,11 @@ export default tseslint.config(
       'rxjs-x/no-sharereplay': 'off',
       eqeqeq: ['error', 'always', { null: 'ignore' }],
     },
+  },
+  {
+    // A parameter's type declares all the fields of a reason, including those that its text does not use.
+    files: ['src/domain/reason-words/**'],
+    rules: { '@typescript-eslint/no-unused-destructure-type-properties': 'off' },
   },
   {
     files: ['test/**'],

@@ -1,5 +1,4 @@
 import { availableParallelism } from 'node:os';
-import process from 'node:process';
 import { defineConfig } from 'vitest/config';
 import { suites, type Suite } from './test/suites.ts';
 import { extent } from './test/support/extent.ts';
@@ -8,10 +7,6 @@ import { Interleaving } from './test/support/interleaving.ts';
 const cores = availableParallelism();
 /** Tests with real servers often wait, so two more run than there are cores. Further ones only make time limits expire. */
 const serverWorkers = Math.min(6, cores + 2);
-
-/** The Node.js of the packages runs the test files itself. Vite translates them into code that runs slower. */
-const isNative = Number.parseInt(process.versions.node, 10) >= 26;
-const native = { experimental: { viteModuleRunner: false }, execArgv: ['--import=./test/support/compile-cache.js'] };
 
 function filesOf(suite: Suite): string[] {
   const patterns = extent === 'tour' || extent === 'ci' ? (suite[extent] ?? []) : ['**/*'];
@@ -22,10 +17,11 @@ export default defineConfig({
   test: {
     // processes, not threads: a test that is stopped takes its servers along, and pids differ between workers
     pool: 'forks',
-    ...(isNative ? native : {}),
+    // Node.js runs the test files itself. Vite would translate them into code that runs slower.
+    experimental: { viteModuleRunner: false },
+    execArgv: ['--import=./test/support/compile-cache.js'],
     sequence: { sequencer: Interleaving },
     projects: Object.entries(suites).map(([name, suite]) => ({
-      extends: true,
       test: {
         name,
         include: filesOf(suite),

@@ -5,18 +5,11 @@
 //
 // This file only looks at the version of Node.js, in words that an old one understands too; the rest is in tasks.js.
 
-var needed = [20, 19];
-var found = process.versions.node.split('.').map(Number);
+var needed = 26;
 
-if (found[0] < needed[0] || (found[0] === needed[0] && found[1] < needed[1])) {
+if (parseInt(process.versions.node, 10) < needed) {
   console.error(
-    'slotkeeper needs Node.js ' +
-      needed.join('.') +
-      ' or later; this is ' +
-      process.version +
-      ' (' +
-      process.execPath +
-      ').',
+    'slotkeeper needs Node.js ' + needed + ' or later; this is ' + process.version + ' (' + process.execPath + ').',
   );
   process.exitCode = 1;
 } else {

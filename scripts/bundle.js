@@ -15,7 +15,7 @@ const helpers = {
 };
 
 /**
- * An `import` of a built-in module evaluates all its exports. For `node:http` those include a WebSocket client from Node.js 22 on,
+ * An `import` of a built-in module evaluates all its exports. For `node:http` those include a WebSocket client,
  * which takes 7 MiB in each heap, and delays the lifeline's release of the leader key.
  * @type {import('esbuild').Plugin}
  */
@@ -62,7 +62,7 @@ export async function makeBundle(root) {
     absWorkingDir: root,
     entryPoints: ['src/main.ts'],
     outfile: 'dist/program.bundle',
-    ...{ bundle: true, write: false, platform: 'node', target: 'node20', format: 'iife', globalName: 'program' },
+    ...{ bundle: true, write: false, platform: 'node', target: 'node26', format: 'iife', globalName: 'program' },
     // pino starts threads from its own files. pg looks for pg-native only on request.
     external: ['pino', 'pg-native'],
     // The build that rxjs offers to Node.js is CommonJS, from which no unused operator can be removed.
@@ -96,7 +96,7 @@ async function bundleHelper(root, entry, output) {
     absWorkingDir: root,
     entryPoints: [`src/${entry}`],
     outfile: `dist/${output}`,
-    ...{ bundle: true, write: false, platform: 'node', target: 'node20', format: 'esm' },
+    ...{ bundle: true, write: false, platform: 'node', target: 'node26', format: 'esm' },
     plugins: [ownLocations(root, 'import.meta.url', dirname(output)), lazyBuiltIns],
   });
   for (const { path, text } of outputFiles) await replaceFile(path, text);

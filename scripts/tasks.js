@@ -153,8 +153,7 @@ const tasks = {
   /** Mutates the deciding code. Arguments: see scripts/mutation/main.ts. */
   async 'test-mutants'(args) {
     await installDependencies();
-    // This Node.js runs TypeScript itself.
-    await run(await shippedNode(), [join('scripts', 'mutation', 'main.ts'), ...args]);
+    await run(process.execPath, [join('scripts', 'mutation', 'main.ts'), ...args]);
   },
 
   /** What each event costs a consumer, by version and method, as a table. Arguments go to vitest. */

@@ -12,8 +12,6 @@ const lastOutputMs = 1_000;
 
 /** Runs the command of `process.argv`, and sets the exit code. */
 export async function main(): Promise<void> {
-  // On Node.js 20, pg reads this global to detect its platform. That would load the whole implementation of fetch, which nothing uses.
-  Reflect.deleteProperty(globalThis, 'Response');
   const words = process.argv.slice(2);
   const stop = new AbortController();
   const terminal = processTerminal(process, stop.signal);

@@ -19,10 +19,10 @@ jobs:
   ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
-    container: &debian # Debian 12 with Node.js 20 and git; steps run as root.
-      image: node:20-bookworm
+    container: &debian # Debian 12 with Node.js 26 and git; steps run as root.
+      image: node:26-bookworm
       # The tests create network namespaces and mount file systems. --init reaps the processes of killed servers.
-      options: &privileged --privileged --init --shm-size 2g
+      options: --privileged --init --shm-size 2g
     steps:
       - &checkout
         uses: actions/checkout@v5
@@ -68,24 +68,6 @@ jobs:
         env:
           CONSUL_BIN: /usr/local/bin/consul
 
-  # The job `ci` tests on the Node.js of the packages. With named suites, the tests run on that of the machine.
-  node:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-24.04
-    timeout-minutes: 180
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
-    container:
-      image: node:${{ matrix.node }}-bookworm
-      options: *privileged
-    steps:
-      - *checkout
-      - *trust
-      - *micromamba
-      - run: .ci/run unit sim integration cluster --ci
-
   # The release check, in parts: a hosted job ends after six hours. The part `versions` takes longer than that.
   long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -121,5 +103,5 @@ jobs:
       - *micromamba
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - run: npm test -- containers

@@ -24,7 +24,8 @@ import {
   type TestRunnerCapabilities,
   TestStatus,
 } from '@stryker-mutator/api/test-runner';
-import { startTests, type Task, type VitestRunner } from '@vitest/runner';
+import type { RunnerTask, SerializedConfig, VitestTestRunner } from 'vitest';
+import { startTests } from 'vitest/internal/browser';
 import { Differences } from './differences.ts';
 import { pureTestFiles } from './subjects.ts';
 
@@ -38,8 +39,8 @@ interface Instruments {
 }
 
 const instruments: Instruments = {};
-// `expect` reads the state of vitest's worker.
-Object.assign(globalThis, { __stryker__: instruments, __vitest_worker__: { config: {} } });
+// `expect` and `startTests` read the state of vitest's worker.
+Object.assign(globalThis, { __stryker__: instruments, __vitest_worker__: { config: {}, ctx: {} } });
 
 class ResidentRunner implements TestRunner {
   /** How long each file has taken, and how many mutants of each source file it has killed. */
@@ -108,28 +109,29 @@ class ResidentRunner implements TestRunner {
   }
 }
 
-function vitestRunner(url: string): VitestRunner {
+function vitestRunner(url: string): VitestTestRunner {
   let hasFailed = false;
+  // Only the settings that `startTests` reads.
+  const config: Partial<SerializedConfig> = {
+    root: process.cwd(),
+    name: undefined,
+    setupFiles: [],
+    passWithNoTests: false,
+    testNamePattern: undefined,
+    allowOnly: false,
+    sequence: { seed: 1, hooks: 'stack', setupFiles: 'list' },
+    maxConcurrency: 1,
+    // Stryker limits the time.
+    testTimeout: 0,
+    hookTimeout: 0,
+    retry: 0,
+    includeTaskLocation: false,
+    tags: [],
+    tagsFilter: undefined,
+    strictTags: false,
+  };
   return {
-    config: {
-      root: process.cwd(),
-      name: undefined,
-      setupFiles: [],
-      passWithNoTests: false,
-      testNamePattern: undefined,
-      allowOnly: false,
-      sequence: { seed: 1, hooks: 'stack', setupFiles: 'list' },
-      chaiConfig: undefined,
-      maxConcurrency: 1,
-      // Stryker limits the time.
-      testTimeout: 0,
-      hookTimeout: 0,
-      retry: 0,
-      includeTaskLocation: false,
-      tags: [],
-      tagsFilter: undefined,
-      strictTags: false,
-    },
+    config: config as SerializedConfig,
     importFile: () => import(url),
     onBeforeRunTask: (test) => {
       if (hasFailed) test.mode = 'skip';
@@ -140,7 +142,7 @@ function vitestRunner(url: string): VitestRunner {
   };
 }
 
-function firstFailure(tasks: readonly Task[]): string | null {
+function firstFailure(tasks: readonly RunnerTask[]): string | null {
   for (const task of tasks) {
     if (task.result?.state !== 'fail') continue;
     const inner = task.type === 'suite' ? firstFailure(task.tasks) : null;

@@ -1,4 +1,3 @@
-import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type GateReport } from '../domain/cluster.ts';
@@ -71,7 +70,7 @@ function absentSlots(keys: ClusterKeys): readonly Concern[] {
 }
 
 function consumerConcerns(keys: ClusterKeys): readonly Concern[] {
-  const byCause = grouped(endangeredConsumersIn(keys), (consumer) => retentionFix(keys, consumer));
+  const byCause = Map.groupBy(endangeredConsumersIn(keys), (consumer) => retentionFix(keys, consumer));
   return [...byCause].map(([cause, near]): Concern => {
     const lags = near.map(({ slot, lagBytes }) =>
       lagBytes === null ? slot : `${slot} (${sizeText(lagBytes)} behind)`,

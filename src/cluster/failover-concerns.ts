@@ -1,5 +1,4 @@
 import { inProse } from '../base/command.ts';
-import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { sizeText } from '../base/size.ts';
 import { leaderName, type ClusterKeys, type Key, type Member } from '../domain/cluster.ts';
@@ -146,7 +145,7 @@ function slotsAtRisk({ slots }: Outlook): readonly Concern[] {
   const causeOf = ({ outcome, on, reason, fix }: SlotOutlook): string =>
     [outcome, on, reason === null ? '' : codeOf(reason), textOf(fix)].join('\n');
   const atRisk = slots.filter((slot) => !isHarmless(slot) && slot.isBrief !== true);
-  return [...grouped(atRisk, causeOf).values()].flatMap((group): readonly Concern[] => {
+  return [...Map.groupBy(atRisk, causeOf).values()].flatMap((group): readonly Concern[] => {
     const [first] = group;
     if (first === undefined) return [];
     const { on, reason, fix } = first;

@@ -1,5 +1,4 @@
 import { inProse } from '../base/command.ts';
-import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { checkStatusOf, verdictsInWords } from '../domain/check.ts';
 import { type ClusterKeys, type Key, leaderName, type Member } from '../domain/cluster.ts';
@@ -67,7 +66,7 @@ function agentlessConcerns(keys: ClusterKeys): readonly Concern[] {
 }
 
 function nameConcerns({ members }: ClusterKeys): readonly Concern[] {
-  const bySlot = grouped([...members.keys()].sort(), slotNameFromMemberName);
+  const bySlot = Map.groupBy([...members.keys()].sort(), slotNameFromMemberName);
   return [...bySlot]
     .filter(([, names]) => names.length > 1)
     .map(([slot, names]) => {

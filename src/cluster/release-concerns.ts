@@ -1,4 +1,3 @@
-import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import type { ClusterKeys, Member } from '../domain/cluster.ts';
 import { firstReleaseWithout, fixOf, type KnownFault, knownFaults } from '../domain/known-faults.ts';
@@ -17,7 +16,7 @@ export function releaseConcerns(keys: ClusterKeys): readonly Concern[] {
     const wanted = firstReleaseWithout(relevant, version);
     return wanted === version ? [] : [{ name, version, relevant, wanted }];
   });
-  return [...grouped(affected, ({ version, wanted }) => `${version} ${wanted}`).values()].flatMap((group) => {
+  return [...Map.groupBy(affected, ({ version, wanted }) => `${version} ${wanted}`).values()].flatMap((group) => {
     const [first] = group;
     if (first === undefined) return [];
     const { version, relevant, wanted } = first;

@@ -1,4 +1,3 @@
-import { grouped } from '../base/grouped.ts';
 import {
   type ConfigDocument,
   holdsAnything,
@@ -329,7 +328,7 @@ function readSlots(
   const own = readSlotMap(document, ownSlots(document), child(child(place, 'failover_slots'), 'slots'));
   if (shared === wrong || own === wrong) return wrong;
   const slots = new Map([...shared, ...own]);
-  for (const [type, { length }] of grouped(slots.values(), (slot) => slot.type)) {
+  for (const [type, { length }] of Map.groupBy(slots.values(), (slot) => slot.type)) {
     if (length <= mostSlots) continue;
     const path = [...place.path, ...(own.size > shared.size ? ['failover_slots', 'slots'] : [key ?? 'slots'])];
     place.report({

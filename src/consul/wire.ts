@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { grouped } from '../base/grouped.ts';
 import type { ConsulEndpoint } from '../domain/consul-endpoint.ts';
 import {
   ConsulError,
@@ -65,7 +64,7 @@ export function instanceIds([, data]: Answer): readonly string[] {
 export function failedInstances([response, data]: Answer): FailedInstances {
   const hasFailed = ({ Checks }: HealthItem): boolean =>
     Checks.some(({ CheckID, Status }) => CheckID === 'serfHealth' && Status === 'critical');
-  const byId = grouped(data as readonly HealthItem[], ({ Service }) => Service.ID);
+  const byId = Map.groupBy(data as readonly HealthItem[], ({ Service }) => Service.ID);
   const ids = [...byId].filter(([, items]) => items.every(hasFailed)).map(([id]) => id);
   return { index: Number(response.headers['x-consul-index']) || 0, ids };
 }

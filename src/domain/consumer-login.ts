@@ -1,5 +1,3 @@
-import { grouped } from '../base/grouped.ts';
-
 /** How the primary last admitted the consumer of a slot. A standby must admit the same login after its promotion. */
 export interface ConsumerLogin {
   readonly slot: string;
@@ -34,7 +32,7 @@ export function loginKey({ role, database, address, isTls, isGss }: ConsumerLogi
 
 /** Each login with the first `count` slots that use it. Every login's first comes before any second. */
 export function distinctLogins(logins: readonly ConsumerLogin[], count = 1): readonly ConsumerLogin[] {
-  const groups = [...grouped(logins, loginKey).values()];
+  const groups = [...Map.groupBy(logins, loginKey).values()];
   return Array.from({ length: count }, (_, at) => groups.flatMap((group) => group[at] ?? [])).flat();
 }
 

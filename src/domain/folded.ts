@@ -1,6 +1,5 @@
 // An agent reports a problem once for each slot, so that scripts get each slot's own fix. A person needs it once.
 
-import { grouped } from '../base/grouped.ts';
 import { listed } from '../base/listed.ts';
 import { type Advice, textOf } from './hints/hint.ts';
 
@@ -35,7 +34,7 @@ export function folded<Entry>(
   likenessOf: (entry: Entry) => Likeness,
 ): readonly Fold<Entry>[] {
   const described = entries.map((entry) => ({ ...likenessOf(entry), entry }));
-  const groups = [...grouped(described, keyOf).values()];
+  const groups = [...Map.groupBy(described, keyOf).values()];
   const groupOf = new Map(groups.flatMap((group) => group.map((one) => [one, group] as const)));
   return described.flatMap((one): readonly Fold<Entry>[] => {
     const group = groupOf.get(one) ?? [];

@@ -1,4 +1,3 @@
-import { grouped } from '../base/grouped.ts';
 import type { SlotHistoryEntry } from './cluster.ts';
 import { maxLsn, minLsn } from './lsn.ts';
 import type { Gap } from './slot.ts';
@@ -24,7 +23,7 @@ export function foldedLosses(entries: readonly SlotHistoryEntry[]): readonly Slo
   const newest = entries.at(-1);
   if (newest?.lossId === undefined) return entries;
   const { timeline, leader, timestamp, lossId } = newest;
-  const bySlot = grouped(
+  const bySlot = Map.groupBy(
     entries.flatMap(({ gaps }) => gaps),
     ({ slot }) => slot,
   );

@@ -65,7 +65,7 @@ export class Writer {
     const times = this.#connections
       .filter(({ openedAtMs }) => openedAtMs >= sinceMs)
       .map(({ firstAckMs }) => firstAckMs);
-    return times.find((atMs) => atMs !== null) ?? undefined;
+    return times.find((atMs) => atMs !== null);
   }
 
   async #run(): Promise<void> {

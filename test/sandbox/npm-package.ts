@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { forDownloads } from './extra-certificates.ts';
 import type { PackageRelease } from './releases.ts';
 import { run } from './run.ts';
 
@@ -18,7 +17,7 @@ export async function unpackPackage(name: string, release: PackageRelease, folde
 
 /** Runs npm, and reads the JSON that it prints. */
 export async function npm(args: readonly string[], cwd = process.cwd()): Promise<unknown> {
-  const env = { ...forDownloads, npm_config_update_notifier: 'false' };
+  const env = { npm_config_update_notifier: 'false' };
   const text = await run('npm', args, { cwd, env, timeoutMs: 180_000 });
   return JSON.parse(text) as unknown;
 }

@@ -1,7 +1,4 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import process from 'node:process';
-import { shippedNode } from '../sandbox/shipped-node.ts';
-import { isQuick } from '../support/extent.ts';
 import { compiled } from './compiled.ts';
 
 /**
@@ -17,12 +14,6 @@ const nodeOptions = [
   '--max-inlined-bytecode-size-cumulative=250',
 ];
 
-/** The Node.js that the packages ship runs the same histories twice as fast as Node.js 20. The tour does not download it. */
-async function fastNode(): Promise<string> {
-  const isShipped = process.platform === 'linux' && (process.arch === 'x64' || process.arch === 'arm64');
-  return isShipped && !isQuick ? shippedNode() : process.execPath;
-}
-
 export interface SimulatorProgram {
   readonly start: () => ChildProcess;
   readonly remove: () => Promise<void>;
@@ -30,7 +21,6 @@ export interface SimulatorProgram {
 
 /** Compiles a program that runs histories, so that any number of its processes can be started. */
 export async function simulatorProgram(...what: Parameters<typeof compiled>): Promise<SimulatorProgram> {
-  const execPath = await fastNode();
   const { entry, remove } = await compiled(...what);
-  return { start: () => fork(entry, { execPath, execArgv: nodeOptions }), remove };
+  return { start: () => fork(entry, { execArgv: nodeOptions }), remove };
 }

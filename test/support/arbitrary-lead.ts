@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Action } from '../../src/domain/action.ts';
 import { type ClusterKeys, leaderName } from '../../src/domain/cluster.ts';
 import type { ClusterState, DiskState } from '../../src/domain/disk.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FailoverSlotsConfig } from '../../src/domain/config.ts';
 import type { Slot } from '../../src/domain/slot.ts';
 import type { View } from '../../src/turn/view.ts';

@@ -1,7 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { forDownloads } from '../sandbox/extra-certificates.ts';
 import { run } from '../sandbox/run.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
@@ -22,7 +21,6 @@ export async function npmInstall(source: string, folder: string, place: 'global'
   const options = place === 'global' ? ['--global', '--prefix', folder] : [];
   await run('npm', ['install', '--prefer-offline', '--no-audit', ...options, source], {
     cwd: folder,
-    env: forDownloads,
     timeoutMs: 800_000,
   });
   return join(folder, place === 'global' ? 'bin' : 'node_modules/.bin', 'slotkeeper');

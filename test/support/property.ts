@@ -1,5 +1,5 @@
 import process from 'node:process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 
 /**
@@ -20,11 +20,11 @@ export function met(premise: string): void {
 }
 
 /** `fc.assert`, which also fails if too few cases put the property to the test. */
-export function assertProperty<Values>(
-  property: fc.IProperty<Values>,
+export async function assertProperty<Values>(
+  property: fc.Property<Values>,
   minimum: Minimum,
   { numRuns = 100, examples = [] }: Pick<fc.Parameters<Values>, 'numRuns' | 'examples'> = {},
-): void {
+): Promise<void> {
   const least = typeof minimum === 'object' ? minimum : { [anyAssertion]: minimum === 'always' ? numRuns : minimum };
   const minimums = Object.values(least);
   if (minimums.length === 0 || minimums.some((times) => times < 1)) throw new RangeError('a minimum is at least 1');
@@ -39,7 +39,7 @@ export function assertProperty<Values>(
     if (expect.getState().assertionCalls === assertionsBefore) return;
     for (const premise of premisesOfCase) counts.set(premise, (counts.get(premise) ?? 0) + 1);
   });
-  fc.assert(property, { seed, numRuns, examples, plugins: [before, after] });
+  await fc.assert(property, { seed, numRuns, examples, plugins: [before, after] });
   // Thrown, because an `expect` here would make a property without assertions look as if it had one.
   for (const premise of new Set([...Object.keys(least), ...counts.keys()])) {
     const [times, wanted] = [counts.get(premise) ?? 0, least[premise]];

@@ -1,5 +1,1 @@
 // A vitest setup file for every suite that starts servers.
-
-import { withholdExtraCertificates } from '../sandbox/extra-certificates.ts';
-
-withholdExtraCertificates();

@@ -1,14 +1,14 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { redactOutput, redactSettings } from '../../src/base/redact.ts';
 import { decodeAgentConfig } from '../../src/config/agent.ts';
 import { runbookDocument } from '../../src/report/manual/runbook.ts';
 import { assertProperty } from '../support/property.ts';
 
-test('a JSON document keeps its structure, whatever its strings contain', () => {
+test('a JSON document keeps its structure, whatever its strings contain', async () => {
   const parts = ['password=', 'radiussecrets=', 'a://', '@', "'", '"', '\\', ' ', ',', '}', 'x', '\n', '"token":'];
   const text = fc.array(fc.constantFrom(...parts), { maxLength: 8 }).map((some) => some.join(''));
-  assertProperty(
+  await assertProperty(
     fc.property(text, text, fc.constantFrom(0, 2), (a, b, indent) => {
       const document = JSON.stringify({ a, list: [b, a], api_token: 'ready' }, null, indent);
       const string = expect.any(String) as unknown;

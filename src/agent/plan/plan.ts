@@ -1,5 +1,4 @@
 import { equal } from '../../base/equal.ts';
-import { grouped } from '../../base/grouped.ts';
 import { onceForInputs } from '../../base/once.ts';
 import { laneOf } from '../../domain/action-table.ts';
 import { type Action, type ActionKind, keyOf } from '../../domain/action.ts';
@@ -183,7 +182,7 @@ function passed(view: View, intents: readonly Intent[]): Pick<Plan, 'actions' | 
   const holds: Hold[] = [];
   let isComplete = true;
   const room = new Map<ActionKind, number>();
-  for (const [kind, { length }] of grouped(view.running.values(), ({ action }) => action.kind))
+  for (const [kind, { length }] of Map.groupBy(view.running.values(), ({ action }) => action.kind))
     room.set(kind, length > nextWaveAt ? 0 : mostOfOneKind(kind) - length);
   const mayAdvance = !isInRound(view);
   const admit = (action: Action): boolean => {

@@ -1,5 +1,4 @@
 import { Observable, type SchedulerLike, type Subscription } from 'rxjs';
-import { grouped } from '../../base/grouped.ts';
 
 /** How work of type `W` gets its lane, runs, and is reported as events of type `E`. */
 export interface LaneOptions<W, E> {
@@ -92,7 +91,7 @@ export function lanes<W, E>(wanted$: Observable<readonly W[]>, options: LaneOpti
           if (!busy.has(lane)) due.set(lane, work);
           busy.add(lane);
         }
-        const groups = [...grouped(due, ([, work]) => batches?.groupOf(work) ?? null)]
+        const groups = [...Map.groupBy(due, ([, work]) => batches?.groupOf(work) ?? null)]
           .filter(([name, group]) => name !== null && group.length >= (batches?.least ?? Infinity))
           .map(([, group]) => group);
         for (const group of groups) for (const [lane] of group) due.delete(lane);

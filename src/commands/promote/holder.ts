@@ -41,5 +41,5 @@ export function tellCaller(line: string): void {
 
 /** In the holder: lets the waiting command exit. */
 export function releaseCaller(): void {
-  if (process.connected) process.disconnect();
+  if (process.connected) process.disconnect?.();
 }

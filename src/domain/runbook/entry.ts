@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts';
 import type { Ha } from '../ha.ts';
 import { type Advice, capitalized, joined, riskOf, wordsOf } from '../hints/hint.ts';
 import { anySite, type Site } from '../hints/site.ts';
@@ -47,7 +46,7 @@ function sentence(advice: Advice, when: readonly string[] = []): Advice {
 function sentencesOf(wording: Wording, modes: readonly Ha[], when: readonly string[]): readonly Advice[] {
   if (typeof wording !== 'function') return [sentence(wording, when)];
   const inModes = modes.map((mode) => ({ mode, advice: wording({ ...anySite, mode }) }));
-  return [...grouped(inModes, ({ advice }) => wordsOf(advice))].flatMap(([words, same]) => {
+  return [...Map.groupBy(inModes, ({ advice }) => wordsOf(advice))].flatMap(([words, same]) => {
     const [first] = same;
     if (first === undefined || words === '') return [];
     const where = same.length === modes.length ? [] : [same.map(({ mode }) => modeWords[mode]).join(' and ')];

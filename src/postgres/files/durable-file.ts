@@ -222,7 +222,7 @@ async function own(file: FileHandle, owner: Ownership): Promise<void> {
   if (process.geteuid?.() === 0) await file.chown(owner.uid, owner.gid);
 }
 
-/** Closes the file if `prepare` fails. From Node.js 25 on, the garbage collection of an open file ends the process. */
+/** Closes the file if `prepare` fails. The garbage collection of an open file ends the process. */
 export async function prepared(file: FileHandle, prepare: () => Promise<void>): Promise<FileHandle> {
   try {
     await prepare();

@@ -7,7 +7,7 @@ import { isMissing } from './durable-file.ts';
 export const sparedBytes = 2 ** 30;
 
 /** Blocks are counted in `frsize`, which only newer versions of Node.js report. On virtiofs, `bsize` is much larger. */
-export function freeBytesIn({ bavail, bsize, frsize }: StatsFs & { readonly frsize?: number }): number {
+export function freeBytesIn({ bavail, bsize, frsize }: Omit<StatsFs, 'frsize'> & { readonly frsize?: number }): number {
   return bavail * (frsize ?? bsize);
 }
 

@@ -13,12 +13,7 @@ import { isMissing } from './durable-file.ts';
 import { LedgerError } from '../port.ts';
 import { replaceStored } from './stored-file.ts';
 
-const lsn = z.string().transform((text, context): Lsn => {
-  const value = parseLsn(text);
-  if (value !== undefined) return value;
-  context.addIssue({ code: 'custom', message: 'not a WAL position' });
-  return z.NEVER;
-});
+const lsn = z.string().transform(parseLsn).pipe(z.bigint('not a WAL position'));
 
 const alterable = [
   'sync_replication_slots',

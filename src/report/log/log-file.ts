@@ -27,15 +27,16 @@ export function openLogFile(path: string, { count, sizeBytes, mode }: LogFiles, 
   };
   const open = (): RotatingFileStream => {
     retryAtMs = performance.now() + retryMs;
-    return createStream((index) => (typeof index === 'number' && index > 0 ? `${path}.${index}` : path), {
-      ...(count > 0 && sizeBytes > 0 ? { rotate: count, size: `${sizeBytes}B` as const } : {}),
-      ...(mode === null ? {} : { mode }),
-    })
-      .on('error', fail)
-      .on('open', () => {
-        // The umask must not reduce a configured mode.
-        if (mode !== null) chmod(path, mode).catch(fail);
-      });
+    const options = mode === null ? {} : { mode };
+    const nameOf = (index: number | null): string => (index === null ? path : `${path}.${index}`);
+    const opened =
+      count > 0 && sizeBytes > 0
+        ? createStream(nameOf, { ...options, rotate: count, size: `${sizeBytes}B` })
+        : createStream(path, options);
+    return opened.on('error', fail).on('open', () => {
+      // The umask must not reduce a configured mode.
+      if (mode !== null) chmod(path, mode).catch(fail);
+    });
   };
   let stream = open();
   return {

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts';
 import { unacknowledgedLosses } from '../../cluster/losses.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { ownVerdictsIn } from '../../cluster/slot-table.ts';
@@ -209,7 +208,7 @@ function gapSamples(consul: ConsulView, weight: (gap: Gap) => number): readonly 
 
 function unacknowledgedSamples({ view: { consul } }: MetricSource): readonly Sample[] {
   const proved = consul.keys === null ? [] : unacknowledgedLosses(consul.keys).filter(isProved);
-  return [...grouped(proved, ({ slot }) => slot)].map(([slot, gaps]) => ({ labels: { slot }, value: gaps.length }));
+  return [...Map.groupBy(proved, ({ slot }) => slot)].map(([slot, gaps]) => ({ labels: { slot }, value: gaps.length }));
 }
 
 function problemSamples({ plan }: MetricSource): readonly Sample[] {

@@ -1,5 +1,4 @@
 import { inProse } from '../../base/command.ts';
-import { grouped } from '../../base/grouped.ts';
 import { listed } from '../../base/listed.ts';
 import type { Assessment } from '../../cluster/assessment.ts';
 import { type Concern, onlyNameOf } from '../../cluster/concern.ts';
@@ -62,7 +61,7 @@ function taskOf(concern: Concern): Task {
 
 /** Member keys contain only the codes of problems, so the texts come from the runbook. */
 function reportedTasks(reported: readonly Concern[]): readonly Task[] {
-  return [...grouped(reported, ({ subject }) => subject)].map(([code, group]) => {
+  return [...Map.groupBy(reported, ({ subject }) => subject)].map(([code, group]) => {
     const entry = entryOf(code);
     const subject = listed(group.flatMap(({ member }) => member ?? []));
     return {

@@ -172,7 +172,7 @@ class Inquiries {
 function putBetween(server: Server, event: 'connection' | 'secureConnection'): void {
   const [serve] = server.listeners(event);
   server.off(event, serve as () => void);
-  server.on(event, (socket: Socket) => void serve?.call(server, new ClientConnection(socket)));
+  server.on(event, (socket: Socket) => serve?.call(server, new ClientConnection(socket)));
 }
 
 function connectionOf(request: IncomingMessage): ClientConnection {

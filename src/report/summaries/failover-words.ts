@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts';
 import { sizeText } from '../../base/size.ts';
 import { verdictWords } from '../../domain/check.ts';
 import type { SlotHistoryEntry } from '../../domain/cluster.ts';
@@ -110,7 +109,7 @@ export function effectsOf(entry: SlotHistoryEntry): readonly SlotEffect[] {
 export function groupedEffects(
   entry: SlotHistoryEntry,
 ): readonly (Omit<SlotEffect, 'slot'> & { readonly names: string })[] {
-  return [...grouped(effectsOf(entry), ({ text }) => text).values()].flatMap((group) => {
+  return [...Map.groupBy(effectsOf(entry), ({ text }) => text).values()].flatMap((group) => {
     const names = listed(group.map(({ slot }) => slot));
     return group.slice(0, 1).map(({ effect, text }) => ({ effect, text, names }));
   });

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts';
 import { onceForEach, onceForEachPair, onceForInputs } from '../../base/once.ts';
 import type { SlotHistoryEntry, Status, StatusExtras } from '../../domain/cluster.ts';
 import { slotLane } from '../../domain/lane.ts';
@@ -50,7 +49,7 @@ function settled(view: View, look: ServerLook, drop: SlotDrop): SlotDrop | null 
 }
 
 const dueBySlot = onceForEach((view: View): ReadonlyMap<string, readonly SlotDrop[]> =>
-  grouped(dueDrops(view), ({ slot }) => slot),
+  Map.groupBy(dueDrops(view), ({ slot }) => slot),
 );
 
 /** Whether the last poll may not show the effect of an action on the slot. */

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import { anySite } from '../../domain/hints/site.ts';
@@ -57,7 +56,7 @@ export function planPrimarySlots(view: View): readonly Intent[] {
     ([name, slot]) => [name, { ...slot, type: 'logical' }] as const,
   );
   // Slots of one database are cheaper to create in the same wave.
-  const byDatabase = grouped(
+  const byDatabase = Map.groupBy(
     [...unmetDeclarations(view.config, look), ...requested],
     ([, slot]) => slot.type === 'logical' && slot.database,
   );

@@ -1,4 +1,3 @@
-import { grouped } from '../../base/grouped.ts';
 import { onceForEach, onceForInputs } from '../../base/once.ts';
 import { withAcknowledgement, withLossId } from '../../cluster/losses.ts';
 import { ofPresentCluster } from '../../cluster/upgrades.ts';
@@ -232,11 +231,11 @@ const gapsBySlot = onceForEach((history: readonly SlotHistoryEntry[]): ReadonlyM
   const standing = history.flatMap(({ gaps }, at) =>
     gaps.filter(({ slot, to }) => to !== null || at >= (recoveredAt.get(slot) ?? 0)),
   );
-  return grouped(standing, ({ slot }) => slot);
+  return Map.groupBy(standing, ({ slot }) => slot);
 });
 
 function unique(gaps: readonly Gap[]): readonly Gap[] {
-  const bySlot = grouped(gaps, ({ slot }) => slot);
+  const bySlot = Map.groupBy(gaps, ({ slot }) => slot);
   return gaps.filter((gap) => bySlot.get(gap.slot)?.find((other) => isSameGap(other, gap)) === gap);
 }
 

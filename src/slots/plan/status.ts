@@ -16,7 +16,6 @@
 
 import { equal } from '../../base/equal.ts';
 import { onceForEach, onceForEachPair } from '../../base/once.ts';
-import { withFields } from '../../base/with-fields.ts';
 import { isDropAcknowledged } from '../../cluster/losses.ts';
 import { memberSlotIn, serviceNamesReport } from '../../cluster/names.ts';
 import { isCompactStatusWanted } from '../../cluster/status-format.ts';
@@ -192,7 +191,7 @@ function reportOf(view: View, look: ServerLook, slot: LogicalSlot): LogicalSlotR
     made: view.ledger?.slots.get(slot.name)?.made ?? false,
     invalidation: invalidationOf(slot),
   };
-  return slot.twoPhaseAt === undefined ? report : withFields(report, { twoPhaseAt: slot.twoPhaseAt });
+  return slot.twoPhaseAt === undefined ? report : { ...report, twoPhaseAt: slot.twoPhaseAt };
 }
 
 /**

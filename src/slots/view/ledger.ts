@@ -1,6 +1,5 @@
 import { equal } from '../../base/equal.ts';
 import { onceForEachPair } from '../../base/once.ts';
-import { withFields } from '../../base/with-fields.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { slotsWithKeys } from '../../cluster/slot-keys.ts';
 import type { Outcome } from '../../domain/action.ts';
@@ -113,14 +112,15 @@ function provenBy(look: ServerLook, slot: LogicalSlot, before: LedgerSlot): Ledg
   const isFirstSnapshot = look.role === 'standby' && slot.snapshotOnDisk === true && before.usesSnapshot !== true;
   const isNewPrimary = look.role === 'primary' && before.primaryTimeline !== look.timeline;
   if (isKnown && !isFirstSnapshot && !isNewPrimary && mappingsFrom === (before.mappingsFrom ?? null)) return before;
-  return withFields(before, {
+  return {
+    ...before,
     decodable,
     firstRestartLsn: first,
     identity,
     ...(isFirstSnapshot ? { usesSnapshot: true as const } : {}),
     ...(isNewPrimary ? { primaryTimeline: look.timeline } : {}),
     ...(mappingsFrom === null ? {} : { mappingsFrom }),
-  });
+  };
 }
 
 /** Takes over the slots that `slotkeeper rejoin` has installed. Such an entry has no identity, because no agent has seen its slot. */

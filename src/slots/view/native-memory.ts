@@ -1,6 +1,5 @@
 import { equal } from '../../base/equal.ts';
 import { onceForEach, onceForEachPair } from '../../base/once.ts';
-import { withFields } from '../../base/with-fields.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
@@ -194,7 +193,7 @@ function syncedAfter(
     const from: SyncedFrom = isKnown ? known : { incarnation, position, sinceMs: nowMs, isConfirmed: isSeenMade };
     const isConfirmed = from.isConfirmed || position > from.position || from.position <= slot.position;
     const twoPhaseBy = from.twoPhaseBy ?? (twoPhase ? currentStatus(consul.keys)?.optime : null) ?? null;
-    synced.set(slot.name, withFields(from, twoPhaseBy === null ? { isConfirmed } : { isConfirmed, twoPhaseBy }));
+    synced.set(slot.name, twoPhaseBy === null ? { ...from, isConfirmed } : { ...from, isConfirmed, twoPhaseBy });
   }
   return synced;
 }

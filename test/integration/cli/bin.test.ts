@@ -63,7 +63,7 @@ describe('slotkeeper', { timeout: 30_000 }, () => {
 
   it('says which Node.js it needs on one that is too old', async () => {
     const { engines } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as { engines: { node: string } };
-    const old = `data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.18.9'})`;
+    const old = `data:text/javascript,Object.defineProperty(process.versions,'node',{value:'25.9.0'})`;
     const { code, err } = await slotkeeper(['--version'], { NODE_OPTIONS: `--import=${old}` });
     expect(err).toContain(`slotkeeper needs Node.js ${engines.node.replace('>=', '')} or later; this is `);
     expect(code).toBe(1);

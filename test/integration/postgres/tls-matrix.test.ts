@@ -112,7 +112,7 @@ describe.each((await completePostgres()).slice(-1))('connections compared with p
     const locked = createPrivateKey(key).export({ type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase });
     const [clean, revoked] = [authority.revoke([]), authority.revoke([usual])];
     const files = {
-      ...{ ca: authority.cert, other: other.cert, blank: '', cert, key, locked: String(locked), clean, revoked },
+      ...{ ca: authority.cert, other: other.cert, blank: '', cert, key, locked, clean, revoked },
       foreign: other.revoke([]),
       both: other.revoke([]) + clean,
       'clean.d/list.crl': clean,

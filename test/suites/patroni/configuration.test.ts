@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { truthOf } from '../../../src/base/truth.ts';
 import { generatedConfig, type GeneratedConfig } from '../../support/patroni/generated-configs.ts';
@@ -57,7 +57,7 @@ function faultsOf({ doubtful }: GeneratedConfig, { ours, original, stored }: Rea
 test(`what Patroni accepts means the same in slotkeeper, or is refused by name (seed ${seed})`, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'slotkeeper-test-'));
   onTestFinished(() => rm(folder, { recursive: true }));
-  const configs = fc.sample(generatedConfig, { seed, numRuns: count, unbiased: true });
+  const configs = await fc.sample<GeneratedConfig>(generatedConfig, { seed, numRuns: count, plugins: [fc.unbiased()] });
   const readings = await readWithBoth(configs, folder);
 
   const failures = configs

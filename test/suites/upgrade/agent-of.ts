@@ -2,7 +2,6 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cached } from '../../sandbox/cache.ts';
-import { forDownloads } from '../../sandbox/extra-certificates.ts';
 import { run } from '../../sandbox/run.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -17,7 +16,6 @@ export async function agentOf(commit: string): Promise<string> {
     await rm(archive);
     await run(process.execPath, ['scripts/bootstrap.js', 'build'], {
       cwd: draft,
-      env: forDownloads,
       timeoutMs: 540_000,
     });
   });

@@ -5,7 +5,6 @@ import { existsSync } from 'node:fs';
 import { copyFile, mkdir, readFile, realpath, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Sandbox } from '../../sandbox/processes.ts';
-import { forDownloads } from '../../sandbox/extra-certificates.ts';
 import { run } from '../../sandbox/run.ts';
 import { resolveCommand } from '../../sandbox/server-user.ts';
 import type { HostImage } from './host-image.ts';
@@ -29,8 +28,7 @@ export async function offlineNpm(sandbox: Sandbox, root: string): Promise<HostIm
     if (locked.integrity === undefined || !existsSync(join(root, path))) continue;
     const name = locked.name ?? path.replace(/.*node_modules\//, '');
     const content = contentPathOf(locked.integrity);
-    if (!existsSync(join(ownCache, content)))
-      await run('npm', ['cache', 'add', `${name}@${locked.version}`], { env: forDownloads });
+    if (!existsSync(join(ownCache, content))) await run('npm', ['cache', 'add', `${name}@${locked.version}`]);
     await mkdir(dirname(join(folder, content)), { recursive: true });
     await copyFile(join(ownCache, content), join(folder, content));
     locked.resolved = `https://registry.invalid/${name}-${locked.version}.tgz`;

@@ -1,7 +1,7 @@
 // Patroni configurations with the values and layouts that people and templates write. Forms that docs/differences-from-patroni.md lists
 // as meaning something else are not generated.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export interface GeneratedConfig {
   readonly text: string;

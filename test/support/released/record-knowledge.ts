@@ -4,7 +4,6 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { format, resolveConfig } from 'prettier';
 import { equal } from '../../../src/base/equal.ts';
-import { grouped } from '../../../src/base/grouped.ts';
 import type { Release, Restriction, SettingsRecord } from '../../../src/commands/doctor/downgrade/release.ts';
 import { formOf } from '../../../src/commands/doctor/downgrade/value-form.ts';
 import { agentFile, decodeAgentConfig } from '../../../src/config/agent.ts';
@@ -138,7 +137,7 @@ function recordOf(place: Place, mode: Mode, checked: readonly (readonly [string,
       checks[section.join('.')] = `${checks[section.join('.')] ?? ''} ${key}`.trim();
   }
   const restricted = checked.filter(([, found]) => Object.keys(found).length > 0);
-  const alike = [...grouped(restricted, ([, found]) => JSON.stringify(found)).values()];
+  const alike = [...Map.groupBy(restricted, ([, found]) => JSON.stringify(found)).values()];
   return { checks, restricts: alike.map((all) => ({ ...all[0]![1], of: all.map(([name]) => name).join(' ') })) };
 }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { backoffMs, fractionOf } from '../../../src/base/backoff.ts';
 import { equal } from '../../../src/base/equal.ts';
@@ -9,9 +9,9 @@ import { assertProperty } from '../../support/property.ts';
 
 describe('back-off', () => {
   const policy = { firstMs: 500, factor: 2, maxMs: 10_000 };
-  test('grows from the first to the longest wait, spread over its upper half', () => {
+  test('grows from the first to the longest wait, spread over its upper half', async () => {
     expect([1, 2, 3, 6, 99].map((attempt) => backoffMs(policy, attempt, 0))).toEqual([250, 500, 1_000, 5_000, 5_000]);
-    assertProperty(
+    await assertProperty(
       fc.property(
         fc.integer({ min: 1, max: 5_000 }),
         fc.double({ min: 0, max: 0.999, noNaN: true }),
@@ -26,10 +26,10 @@ describe('back-off', () => {
     );
   });
 
-  test('the fraction of a text is fixed, and within [0, 1)', () => {
+  test('the fraction of a text is fixed, and within [0, 1)', async () => {
     expect(fractionOf('alpha')).toBe(fractionOf('alpha'));
     expect(fractionOf('alpha')).not.toBe(fractionOf('beta'));
-    assertProperty(
+    await assertProperty(
       fc.property(fc.string(), (text) => {
         expect(fractionOf(text) >= 0 && fractionOf(text) < 1).toBe(true);
       }),
@@ -76,14 +76,14 @@ describe('equal', () => {
     ),
   })).value;
 
-  test('a value is equal to its copy, and equality goes both ways', () => {
-    assertProperty(
+  test('a value is equal to its copy, and equality goes both ways', async () => {
+    await assertProperty(
       fc.property(plain, (value) => {
         expect(equal(value, structuredClone(value))).toBe(true);
       }),
       'always',
     );
-    assertProperty(
+    await assertProperty(
       fc.property(plain, plain, (a, b) => {
         expect(equal(a, b)).toBe(equal(b, a));
       }),
@@ -142,9 +142,9 @@ describe('words for what was thrown', () => {
 });
 
 describe('text of others on a terminal', () => {
-  test('nothing in it moves the cursor or starts a line', () => {
+  test('nothing in it moves the cursor or starts a line', async () => {
     expect(printable('a\u001b[2Jb\nc')).toBe('a\\u001b[2Jb\\u000ac');
-    assertProperty(
+    await assertProperty(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(printable(text)).not.toMatch(/[\p{Cc}\p{Cf}\u2028\u2029]/u);
       }),

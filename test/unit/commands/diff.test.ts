@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { diffLines } from '../../../src/commands/terminal/diff.ts';
 import { assertProperty } from '../../support/property.ts';
@@ -19,9 +19,9 @@ describe('the difference between two texts', () => {
     expect(shown('a\nb', 'a\nb')).toEqual([]);
   });
 
-  it('leads from one text to the other', () => {
+  it('leads from one text to the other', async () => {
     const lines = fc.array(fc.constantFrom('a', 'b', 'c'), { maxLength: 5 }).map((it) => it.join('\n'));
-    assertProperty(
+    await assertProperty(
       fc.property(lines, lines, (before, after) => {
         const marks = diffLines(before, after);
         if (before === after) return;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { splitWords } from '../../../src/config/command-line.ts';
 import { assertProperty } from '../../support/property.ts';
 
@@ -23,8 +23,8 @@ describe('the words of a command', () => {
     expect(splitWords(text)).toBeUndefined();
   });
 
-  it('come back from single quotes as they are', () => {
-    assertProperty(
+  it('come back from single quotes as they are', async () => {
+    await assertProperty(
       fc.property(fc.array(fc.string()), (words) => {
         const text = words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ');
         expect(splitWords(text)).toEqual(words);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
 import { textOf, withFixAsText } from '../../../src/domain/hints/hint.ts';
@@ -233,9 +233,9 @@ describe('times that Patroni would put right', () => {
     expect(problems.every(({ severity, code }) => severity === 'warning' && code === 'config_adjusted')).toBe(true);
   });
 
-  it('always keep the rule that a leader can miss two turns', () => {
+  it('always keep the rule that a leader can miss two turns', async () => {
     const seconds = fc.integer({ min: -10, max: 200 });
-    assertProperty(
+    await assertProperty(
       fc.property(seconds, seconds, seconds, (ttl, loop_wait, retry_timeout) => {
         const { config } = decode({ ttl, loop_wait, retry_timeout });
         if (config === null) throw new Error('refused');
@@ -299,7 +299,7 @@ describe('a hostile value of the key', () => {
     expect(problems.every(({ what }) => what.length < 400 && !what.includes('\n'))).toBe(true);
   });
 
-  it('never makes the decoder throw', () => {
+  it('never makes the decoder throw', async () => {
     const anyJson = fc.jsonValue({ maxDepth: 1 });
     const keys = fc.constantFrom(
       'ttl',
@@ -325,7 +325,7 @@ describe('a hostile value of the key', () => {
       '__proto__',
     );
     const value = fc.oneof(anyJson, fc.dictionary(inner, anyJson), fc.dictionary(keys, fc.dictionary(inner, anyJson)));
-    assertProperty(
+    await assertProperty(
       fc.property(fc.dictionary(keys, value), (config) => {
         const decoded = decode(config);
         expect(decoded.config === null || 'invalidSlots' in decoded.config).toBe(

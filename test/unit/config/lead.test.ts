@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeDynamicConfig, type Reader } from '../../../src/config/dynamic.ts';
 import type { LeadConfig } from '../../../src/domain/config.ts';
 import { defaultConfig } from '../../../src/domain/default-config.ts';
@@ -259,7 +259,7 @@ describe('a hostile value', () => {
     expect(({} as Record<string, unknown>)['a']).toBeUndefined();
   });
 
-  it('never makes the decoder throw, and never gives a line more than it has', () => {
+  it('never makes the decoder throw, and never gives a line more than it has', async () => {
     const keys = fc.constantFrom(
       ...['maximum_lag_on_failover', 'synchronous_mode', 'member_slots_ttl', 'postgresql', 'standby_cluster'],
       ...['promotion_guard', 'primary_start_timeout', 'failsafe_mode'],
@@ -269,7 +269,7 @@ describe('a hostile value', () => {
     );
     const anyJson = fc.jsonValue({ maxDepth: 1 });
     const value = fc.oneof(anyJson, fc.dictionary(inner, fc.oneof(anyJson, fc.dictionary(fc.string(), anyJson))));
-    assertProperty(
+    await assertProperty(
       fc.property(fc.dictionary(keys, value), (config) => {
         const decoded = decode(config);
         expect(decoded.config === null).toBe(decoded.problems.some(({ severity }) => severity === 'error'));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseSlotFilter } from '../../../src/config/slot-filter.ts';
 import { matchesFilter, matchesLike } from '../../../src/domain/slot-filter.ts';
@@ -39,10 +39,10 @@ describe('a filter in the grammar of pg_failover_slots', () => {
     expect(parseSlotFilter(raw).mistakes.join()).toContain(mistake);
   });
 
-  it('survives being written and read', () => {
+  it('survives being written and read', async () => {
     const key = fc.constantFrom('name', 'name_like', 'plugin');
     const term = fc.record({ key, value: fc.stringMatching(/^[a-z0-9_]{1,20}$/) });
-    assertProperty(
+    await assertProperty(
       fc.property(fc.array(term), (terms) => {
         const text = terms.map((each) => `${each.key}:${each.value}`).join(',');
         expect(parseSlotFilter(text)).toEqual({ terms, mistakes: [] });
@@ -80,10 +80,10 @@ describe('LIKE', () => {
     expect(matchesLike(text, pattern)).toBe(matches);
   });
 
-  it('agrees with a regular expression', () => {
+  it('agrees with a regular expression', async () => {
     const text = fc.string({ unit: fc.constantFrom('a', 'b', '_'), maxLength: 8 });
     const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '_', '%'), maxLength: 8 });
-    assertProperty(
+    await assertProperty(
       fc.property(text, pattern, (value, like) => {
         const regex = new RegExp(`^${like.replaceAll('%', '.*').replaceAll('_', '.')}$`, 's');
         expect(matchesLike(value, like)).toBe(regex.test(value));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeKeys } from '../../../src/consul/codec.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
@@ -38,14 +38,14 @@ const placesWithOneKey = [
 ] as const;
 
 describe('whatever is under the prefix', () => {
-  test('never throws, and what is unreadable has a problem that names the key', () => {
+  test('never throws, and what is unreadable has a problem that names the key', async () => {
     const value = fc.oneof(
       fc.string(),
       fc.json(),
       fc.jsonValue().map((json) => JSON.stringify({ optime: json, slots: json, role: json, slotkeeper: json })),
       fc.constant(null),
     );
-    assertProperty(
+    await assertProperty(
       fc.property(fc.constantFrom(...paths), value, (path, raw) => {
         const all = decoded(entry(path, raw));
         const found = [...all.members.values(), ...placesWithOneKey.map((place) => all[place])].filter(

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { boundSlotHistory, encodeHistory, encodeSlotHistory } from '../../../src/consul/codec/history.ts';
 import { encodeFailover, encodeFailsafe, encodeSync, encodeTerms } from '../../../src/consul/codec/lead.ts';
@@ -240,8 +240,8 @@ const promotion = fc
   );
 
 describe('what is written is read back the same, without a complaint', () => {
-  test('status', () => {
-    assertProperty(
+  test('status', async () => {
+    await assertProperty(
       fc.property(status, (wanted) => {
         expect(decoded(entry('status', encodeStatus(wanted))).status).toMatchObject({ problem: null });
         expect(decoded(entry('status', encodeStatus(wanted))).status?.value).toEqual(wanted);
@@ -250,8 +250,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('status in format version 2', () => {
-    assertProperty(
+  test('status in format version 2', async () => {
+    await assertProperty(
       fc.property(status, (first) => {
         const wanted = { ...first, extras: first.extras && { ...first.extras, isCompact: true } };
         expect(decoded(entry('status', encodeStatus(wanted))).status).toMatchObject({ problem: null });
@@ -261,8 +261,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('member', () => {
-    assertProperty(
+  test('member', async () => {
+    await assertProperty(
       fc.property(member, (wanted) => {
         const read = decoded(entry('members/a', encodeMember(wanted))).members.get('a');
         expect(read?.problem).toBeNull();
@@ -272,8 +272,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('failover', () => {
-    assertProperty(
+  test('failover', async () => {
+    await assertProperty(
       fc.property(failover, (wanted) => {
         expect(decoded(entry('failover', encodeFailover(wanted))).failover).toMatchObject({
           value: wanted,
@@ -284,8 +284,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('sync', () => {
-    assertProperty(
+  test('sync', async () => {
+    await assertProperty(
       fc.property(sync, (wanted) => {
         for (const settles of [null, 20])
           expect(decoded(entry('sync', encodeSync(wanted, settles))).sync).toMatchObject({
@@ -297,8 +297,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('failsafe', () => {
-    assertProperty(
+  test('failsafe', async () => {
+    await assertProperty(
       fc.property(mapOf(fc.webUrl()), (wanted) => {
         const read = decoded(entry('failsafe', encodeFailsafe(wanted))).failsafe;
         expect(read?.problem).toBeNull();
@@ -308,8 +308,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('terms', () => {
-    assertProperty(
+  test('terms', async () => {
+    await assertProperty(
       fc.property(terms, (wanted) => {
         expect(decoded(entry('slotkeeper/terms', encodeTerms(wanted))).terms).toMatchObject({
           value: wanted,
@@ -320,8 +320,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('history', () => {
-    assertProperty(
+  test('history', async () => {
+    await assertProperty(
       fc.property(fc.array(historyLine, { maxLength: 5 }), (wanted) => {
         expect(decoded(entry('history', encodeHistory(wanted))).history).toMatchObject({
           value: wanted,
@@ -332,8 +332,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('slot_history', () => {
-    assertProperty(
+  test('slot_history', async () => {
+    await assertProperty(
       fc.property(fc.array(promotion, { maxLength: 5 }), (wanted) => {
         const read = decoded(entry('slot_history', encodeSlotHistory(wanted))).slotHistory;
         expect(read?.problem).toBeNull();
@@ -343,8 +343,8 @@ describe('what is written is read back the same, without a complaint', () => {
     );
   });
 
-  test('optime/leader', () => {
-    assertProperty(
+  test('optime/leader', async () => {
+    await assertProperty(
       fc.property(lsn, (wanted) => {
         expect(decoded(entry('optime/leader', encodeOptime(wanted))).optimeLeader?.value).toBe(wanted);
       }),

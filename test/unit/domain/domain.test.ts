@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { laneOf } from '../../../src/domain/action-table.ts';
 import { keyOf } from '../../../src/domain/action.ts';
@@ -31,8 +31,8 @@ import { aPrimaryLook, aStandbyLook, because } from '../../support/turns.ts';
 describe('lsn', () => {
   const lsn = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 
-  test('text and back', () => {
-    assertProperty(
+  test('text and back', async () => {
+    await assertProperty(
       fc.property(lsn, (value) => {
         expect(parseLsn(formatLsn(value))).toBe(value);
       }),
@@ -60,9 +60,9 @@ describe('lsn', () => {
     expect([4n, 5n, 6n].map((position) => isPast(position, 5n))).toEqual([false, false, true]);
   });
 
-  test('the order is that of the numbers, not of the text', () => {
+  test('the order is that of the numbers, not of the text', async () => {
     expect(minLsn(parseLsn('9/0')!, parseLsn('10/0')!)).toBe(parseLsn('9/0'));
-    assertProperty(
+    await assertProperty(
       fc.property(lsn, lsn, (a, b) => {
         expect(minLsn(a, b) <= maxLsn(a, b) && [a, b].includes(minLsn(a, b))).toBe(true);
       }),
@@ -78,8 +78,8 @@ describe('lsn', () => {
 describe('xid: a circle of 2^32', () => {
   const xid = fc.integer({ min: 3, max: 2 ** 32 - 1 });
 
-  test('each id has two thousand million before it and as many after it', () => {
-    assertProperty(
+  test('each id has two thousand million before it and as many after it', async () => {
+    await assertProperty(
       fc.property(xid, fc.integer({ min: 1, max: 2 ** 31 - 1 }), (from, distance) => {
         const to = (from + distance) % 2 ** 32;
         expect([xidPrecedes(from, to), xidPrecedes(to, from)]).toEqual([true, false]);
@@ -88,8 +88,8 @@ describe('xid: a circle of 2^32', () => {
     );
   });
 
-  test('an id does not precede itself', () => {
-    assertProperty(
+  test('an id does not precede itself', async () => {
+    await assertProperty(
       fc.property(xid, (id) => {
         expect(!xidPrecedes(id, id) && xidPrecedesOrEquals(id, id)).toBe(true);
       }),
@@ -113,8 +113,8 @@ describe('slot names', () => {
     expect(slotNameFromMemberName(member)).toBe(slot);
   });
 
-  test('any member that has a name has a slot name that PostgreSQL takes', () => {
-    assertProperty(
+  test('any member that has a name has a slot name that PostgreSQL takes', async () => {
+    await assertProperty(
       fc.property(fc.string({ minLength: 1, unit: 'grapheme' }), (member) => {
         expect(slotNameFromMemberName(member)).toMatch(slotNamePattern);
       }),
@@ -145,9 +145,9 @@ describe('the filter of slots', () => {
     expect(matchesLike(text, pattern)).toBe(expected);
   });
 
-  test('agrees with a regular expression, and is quick whatever the pattern', () => {
+  test('agrees with a regular expression, and is quick whatever the pattern', async () => {
     const chars = fc.string({ unit: fc.constantFrom('a', 'b', '%', '_'), maxLength: 12 });
-    assertProperty(
+    await assertProperty(
       fc.property(fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 12 }), chars, (text, pattern) => {
         const regex = new RegExp(`^${pattern.replaceAll('%', '.*').replaceAll('_', '.')}$`);
         expect(matchesLike(text, pattern)).toBe(regex.test(text));

@@ -34,8 +34,8 @@ describe('primary_conninfo', () => {
     expect(upstreamOf(conninfo)).toEqual({ host, port });
   });
 
-  test('a value is found whatever stands in the password before it', () => {
-    assertProperty(
+  test('a value is found whatever stands in the password before it', async () => {
+    await assertProperty(
       fc.property(fc.string({ unit: 'binary-ascii' }), (password) => {
         const quoted = password.replaceAll(/([\\'])/g, '\\$1');
         expect(upstreamOf(`password='${quoted}' host=db1 port=5433`)).toEqual({ host: 'db1', port: 5433 });
@@ -98,13 +98,13 @@ describe('the database in a connection string', () => {
     expect(withDatabase(conninfo, 'app')).toBe(wanted);
   });
 
-  test('is found where it was put, and the rest is as it was', () => {
+  test('is found where it was put, and the rest is as it was', async () => {
     const forms = fc.constantFrom(
       `host=db1 port=5433 password='a\\'b'`,
       'postgres://rep:a%20b@db1:5433',
       'postgres://db1:5433?sslmode=require',
     );
-    assertProperty(
+    await assertProperty(
       fc.property(forms, fc.string({ unit: 'grapheme', minLength: 1 }), (conninfo, database) => {
         const whole = withDatabase(conninfo, database);
         expect(databaseOf(whole)).toBe(database);
@@ -142,8 +142,8 @@ describe("a member's connection URL", () => {
     expect(parseUrl(url)).toBeUndefined();
   });
 
-  test('whatever it is, it is an address or none', () => {
-    assertProperty(
+  test('whatever it is, it is an address or none', async () => {
+    await assertProperty(
       fc.property(fc.string(), (rest) => {
         const address = parseUrl(`postgres://${rest}`);
         if (address !== undefined) expect(address.port).toBeGreaterThan(0);
@@ -174,8 +174,8 @@ describe('every setting of a connection string', () => {
     expect(settingsOf(conninfo)).toBeUndefined();
   });
 
-  test('is the same after it was written anew, whatever it holds', () => {
-    assertProperty(
+  test('is the same after it was written anew, whatever it holds', async () => {
+    await assertProperty(
       fc.property(fc.string({ unit: 'binary-ascii' }), (password) => {
         const settings = new Map([...Object.entries({ host: 'db1,db2', password, user: 'rep' })]);
         expect(settingsOf(conninfoOf(settings))).toEqual(settings);

@@ -119,7 +119,7 @@ describe('the ledger', () => {
     expect(read.slots.get('s')).toEqual({ ...ledger.slots.get('s'), identity: null });
   });
 
-  test('survives its text form, whatever is in it', () => {
+  test('survives its text form, whatever is in it', async () => {
     const position = fc.option(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { nil: null });
     const slot = fc.record({
       made: fc.boolean(),
@@ -135,7 +135,7 @@ describe('the ledger', () => {
       settingsSet: fc.subarray(['sync_replication_slots', 'primary_slot_name'] as const),
       slots: fc.array(fc.tuple(fc.string(), slot)).map((entries) => new Map(entries)),
     });
-    assertProperty(
+    await assertProperty(
       fc.property(any, (some) => {
         expect(decodeLedger(encodeLedger(some))).toEqual(some);
       }),

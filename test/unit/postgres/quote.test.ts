@@ -22,8 +22,8 @@ describe('text in statements that take no parameters', () => {
     expect(literal(text)).toBe(quoted);
   });
 
-  test('is read as it was, whatever is in it', () => {
-    assertProperty(
+  test('is read as it was, whatever is in it', async () => {
+    await assertProperty(
       fc.property(fc.string({ unit: fc.constantFrom("'", '\\', 'E', 'a', ' ', '\n') }), (text) => {
         expect(read(literal(text))).toBe(text);
       }),

@@ -131,7 +131,7 @@ describe('the state file of a slot', () => {
     }
   });
 
-  test('never throws anything else, whatever the bytes', () => {
+  test('never throws anything else, whatever the bytes', async () => {
     const header = fc.constantFrom(...majors).map((major) => realSlotFiles[major].subarray(0, 16));
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 400 }),
@@ -144,7 +144,7 @@ describe('the state file of a slot', () => {
       return [file, major] as const;
     });
     const files = fc.oneof(fc.tuple(bytes, fc.integer({ min: 11, max: 19 })), withOneByteChanged);
-    assertProperty(
+    await assertProperty(
       fc.property(files, ([file, major]) => {
         try {
           expect(parseSlotFile(file, major).name.length).toBeLessThanOrEqual(64);

@@ -113,7 +113,7 @@ test('who listens is let go in order when the agent ends', async () => {
 });
 
 /** The names of the sections as they come. */
-async function* partsOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string, undefined> {
+async function* partsOf(body: ReadableStream<NodeJS.BufferSource>): AsyncGenerator<string, undefined> {
   let text = '';
   for await (const chunk of body.pipeThrough(new TextDecoderStream())) {
     text += chunk;

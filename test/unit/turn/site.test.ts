@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { problemsOf } from '../../../src/agent/plan/problems.ts';
 import { slotsBesidePatroni } from '../../../src/config/beside-patroni.ts';
@@ -92,8 +92,8 @@ const unqualified = (advice: string): string =>
 const actionIn = (code: string, mode?: Ha): string => wordsOf(actionOf(entryOf(code) ?? { means: '' }, mode) ?? '');
 
 describe.each(['observe', 'beside', 'manage'] as const)('with ha: %s', (mode) => {
-  test('every hint works in that mode, changes something, and keeps lists', () => {
-    const problems: Problem[] = fc.sample(viewsIn[mode], { numRuns: 1_000, seed: 32 }).flatMap(problemsOf);
+  test('every hint works in that mode, changes something, and keeps lists', async () => {
+    const problems: Problem[] = (await fc.sample(viewsIn[mode], { numRuns: 1_000, seed: 32 })).flatMap(problemsOf);
     const codes = new Set(problems.map(({ code }) => code));
     expect([...codes]).toEqual(
       expect.arrayContaining(['wal_level', 'hot_standby_feedback', 'output_plugin_refused', 'server_broken']),

@@ -24,7 +24,6 @@
 // failure, the checksums of the standby's own WAL tell damage from other causes. A failure is stored only if it refutes `ready`
 // or found damaged WAL, because a record outlasts its cause.
 
-import { grouped } from '../../../base/grouped.ts';
 import { withTimeout } from '../../../base/with-timeout.ts';
 import { type DrillResult, isFailed, type SlotDrill } from '../../../domain/drill.ts';
 import { tableSyncSlotPattern } from '../../../domain/slot.ts';
@@ -123,7 +122,7 @@ function roundsOf(
   freeSlots: number,
 ): readonly { readonly database: string; readonly slots: readonly DrilledSlot[] }[] {
   const size = freeSlots === 0 ? mostSlotsAtOnce : Math.min(mostSlotsAtOnce, Math.ceil(freeSlots / 2));
-  return [...grouped(slots, ({ database }) => database)].flatMap(([database, ofOne]) =>
+  return [...Map.groupBy(slots, ({ database }) => database)].flatMap(([database, ofOne]) =>
     Array.from({ length: Math.ceil(ofOne.length / size) }, (_, at) => ({
       database,
       slots: ofOne.slice(at * size, (at + 1) * size),

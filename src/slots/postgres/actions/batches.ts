@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import type { Pool } from '../../../postgres/connection/pool.ts';
 import type { Statement } from '../../../postgres/connection/statement.ts';
@@ -74,8 +73,8 @@ export function inBatches<Wish extends OfSlot, Result>({
   };
 
   const sendQueued = (): void => {
-    for (const requests of grouped(queued, ({ signal }) => signal).values())
-      for (const group of grouped(requests, ({ wish }) => `${groupOf(wish)}\0${wish.database}`).values())
+    for (const requests of Map.groupBy(queued, ({ signal }) => signal).values())
+      for (const group of Map.groupBy(requests, ({ wish }) => `${groupOf(wish)}\0${wish.database}`).values())
         sendInParts(group, mostInStatement);
     queued = [];
   };

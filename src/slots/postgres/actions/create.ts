@@ -1,4 +1,3 @@
-import { grouped } from '../../../base/grouped.ts';
 import type { Lsn } from '../../../domain/lsn.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { unless } from '../../../postgres/connection/expected-error.ts';
@@ -64,8 +63,8 @@ export function slotCreator(
     // A copy would lack the `failover` mark.
     const groupOf = (request: Request): Request | string =>
       request.failover || all.length < leastToCopy ? request : JSON.stringify([request.database, request.plugin]);
-    for (const requests of grouped(all, ({ signal }) => signal).values())
-      for (const group of grouped(requests, groupOf).values()) void serve(group);
+    for (const requests of Map.groupBy(all, ({ signal }) => signal).values())
+      for (const group of Map.groupBy(requests, groupOf).values()) void serve(group);
   };
 
   return ({ name, database, plugin, failover = false }, signal) =>

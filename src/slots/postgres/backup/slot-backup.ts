@@ -35,12 +35,7 @@ export interface SlotBackup {
 }
 
 const bytes = z.base64().transform((text) => Buffer.from(text, 'base64'));
-const lsn = z.string().transform((text, context): Lsn => {
-  const position = parseLsn(text);
-  if (position !== undefined) return position;
-  context.addIssue({ code: 'custom', message: 'not a WAL position' });
-  return z.NEVER;
-});
+const lsn = z.string().transform(parseLsn).pipe(z.bigint('not a WAL position'));
 const file = z.object({
   systemIdentifier: z.string(),
   major: z.number(),

@@ -1,4 +1,3 @@
-import { withFields } from '../../../base/with-fields.ts';
 import { namesIn } from '../../../domain/list-setting.ts';
 import { type Lsn, parseLsn } from '../../../domain/lsn.ts';
 import {
@@ -164,8 +163,8 @@ function logicalSlot(row: SlotRow, seen: SeenOnDisk): LogicalSlot {
     startsWithoutSnapshot,
     walOnDisk,
   };
-  const phased = twoPhaseAt === null ? slot : withFields(slot, { twoPhaseAt });
-  return row.syncSkipped === null ? phased : withFields(phased, { syncSkipped: row.syncSkipped });
+  const phased = twoPhaseAt === null ? slot : { ...slot, twoPhaseAt };
+  return row.syncSkipped === null ? phased : { ...phased, syncSkipped: row.syncSkipped };
 }
 
 function physicalSlot(row: SlotRow): PhysicalSlot {

@@ -1,7 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import { equal } from '../../../base/equal.ts';
 import { describeError } from '../../../base/errors.ts';
-import { grouped } from '../../../base/grouped.ts';
 import type { Lsn } from '../../../domain/lsn.ts';
 import { type PublicationCheck, skipsMissingPublicationsSince } from '../../../domain/publications.ts';
 import type { ServerLook } from '../../../domain/server.ts';
@@ -119,7 +118,7 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
     const steadyMs = Math.min(mostMs, Math.max(leastMs, databases * pausePerDatabaseMs));
     // Later polls update the entries while the checks run.
     const slots = new Map(due.map((entry) => [entry, entry.slot]));
-    for (const [database, group] of grouped(due, (entry) => entry.database)) {
+    for (const [database, group] of Map.groupBy(due, (entry) => entry.database)) {
       // If the database cannot be read, the earlier results stay.
       const answer = await list(database, closing.signal).catch(describeError);
       const [listed, failure] = typeof answer === 'string' ? [null, answer] : [answer, null];
@@ -153,7 +152,7 @@ export function watchPublications({ clock, list, isTooNew }: PublicationAccess):
         (entry.declared.length > 0 || mayBeStuck(entry, look) || (entry.slot !== null && canSkip(entry.slot, look))) &&
         !equal(entry.checkedAt, stateOf(entry, look)),
     );
-    for (const [kind, group] of grouped(due, ({ slot }) => (slot === null ? 'awaited' : 'existing'))) {
+    for (const [kind, group] of Map.groupBy(due, ({ slot }) => (slot === null ? 'awaited' : 'existing'))) {
       if (running.has(kind)) continue;
       running.set(
         kind,

@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { withFields } from '../../../base/with-fields.ts';
 import type { Lsn } from '../../../domain/lsn.ts';
 import { defaultWalSegmentBytes, type ServerLook } from '../../../domain/server.ts';
 import type { LogicalSlot, Slot } from '../../../domain/slot.ts';
@@ -48,8 +47,7 @@ export function watchTwoPhase(directory: DataDirectory): (look: ServerLook) => P
     for (const slot of look.slots.filter(hasTwoPhase)) next.set(slot.name, { slot, facts: await factsOf(look, slot) });
     known = next;
     if (next.size === 0) return look;
-    const withFacts = (slot: Slot): Slot =>
-      hasTwoPhase(slot) ? withFields(slot, next.get(slot.name)?.facts ?? {}) : slot;
+    const withFacts = (slot: Slot): Slot => (hasTwoPhase(slot) ? { ...slot, ...next.get(slot.name)?.facts } : slot);
     return { ...look, slots: look.slots.map(withFacts) };
   };
 }

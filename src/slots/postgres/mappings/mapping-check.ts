@@ -1,6 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
 import { describeError } from '../../../base/errors.ts';
-import { withFields } from '../../../base/with-fields.ts';
 import type { Ledger } from '../../../domain/local.ts';
 import { type Lsn, minLsn } from '../../../domain/lsn.ts';
 import type { ServerLook } from '../../../domain/server.ts';
@@ -119,7 +118,7 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
         await briefly(running);
       }
       const withState = (slot: Slot): Slot =>
-        isHolder(slot) ? withFields(slot, { mappings: stateOf(entryOf(slot)?.state ?? { kind: 'checking' }) }) : slot;
+        isHolder(slot) ? { ...slot, mappings: stateOf(entryOf(slot)?.state ?? { kind: 'checking' }) } : slot;
       return { ...look, slots: look.slots.map(withState) };
     },
     close: async () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
 import { fold } from '../../../../src/agent/view/fold.ts';
@@ -34,8 +34,8 @@ import { assertProperty, met, type Minimum } from '../../../support/property.ts'
 import { withDropsRecorded } from '../../../support/recorded-drops.ts';
 
 /** Rules of `src/slots/SPEC.md` that must hold whatever the View is. */
-function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): void {
-  assertProperty(fc.property(views, rule), minimum, { numRuns: 800 });
+async function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): Promise<void> {
+  await assertProperty(fc.property(views, rule), minimum, { numRuns: 800 });
 }
 
 /** Slots that are dropped because a successor takes their place, in this plan's next turns. */
@@ -61,14 +61,14 @@ const ofKind = (view: View, kinds: readonly ActionKind[]): readonly Action[] =>
   plan(view).actions.filter((action) => kinds.includes(action.kind));
 const statusOf = (view: View) => currentStatus(view.consul.keys);
 
-test('the same View gives the same plan, and none makes it throw', () => {
-  holds(anyView, 'always', (view) => {
+test('the same View gives the same plan, and none makes it throw', async () => {
+  await holds(anyView, 'always', (view) => {
     expect(equal(plan(view), plan(view))).toBe(true);
   });
 });
 
-test('no two actions of a plan are for the same lane, but for what the leader writes one after the other', () => {
-  holds(mostly(leaderViews), { 'several writes of the leader': 45, 'several lanes': 300 }, (view) => {
+test('no two actions of a plan are for the same lane, but for what the leader writes one after the other', async () => {
+  await holds(mostly(leaderViews), { 'several writes of the leader': 45, 'several lanes': 300 }, (view) => {
     const { actions } = plan(view);
     expect(new Set(actions.map(keyOf)).size).toBe(actions.length);
     // The first that asks for a lane gets it; the next turn asks again for the others. So the order is the priority.
@@ -91,15 +91,15 @@ const priorities: readonly ActionKind[] = [
 ];
 const byPriority = (a: ActionKind, b: ActionKind): number => priorities.indexOf(a) - priorities.indexOf(b);
 
-test('nothing is planned for a lane that is in use', () => {
-  holds(mostly(busyViews), 250, (view) => {
+test('nothing is planned for a lane that is in use', async () => {
+  await holds(mostly(busyViews), 250, (view) => {
     if (view.running.size === 0) return;
     for (const action of plan(view).actions) expect(view.running.has(laneOf(action))).toBe(false);
   });
 });
 
-test('S1: a slot on a standby is never moved past the published position, nor backward', () => {
-  holds(mostly(followerViews), { 'an advance of a template': 25, 'an advance of a copy': 10 }, (view) => {
+test('S1: a slot on a standby is never moved past the published position, nor backward', async () => {
+  await holds(mostly(followerViews), { 'an advance of a template': 25, 'an advance of a copy': 10 }, (view) => {
     for (const action of plan(view).actions) {
       if (action.kind !== 'advance_logical_slot') continue;
       const slot = lookOf(view).slots.find((one) => one.name === action.slot);
@@ -112,8 +112,8 @@ test('S1: a slot on a standby is never moved past the published position, nor ba
   });
 });
 
-test('S1: a template is never moved past a slot that is still to be made from it', () => {
-  holds(mostly(templateViews), { 'a copy': 60, 'a copy while its template moves': 40 }, (view) => {
+test('S1: a template is never moved past a slot that is still to be made from it', async () => {
+  await holds(mostly(templateViews), { 'a copy': 60, 'a copy while its template moves': 40 }, (view) => {
     const moved = plan(view).actions.filter((action) => action.kind === 'advance_logical_slot');
     for (const copy of plan(view).actions) {
       if (copy.kind !== 'copy_from_template') continue;
@@ -128,8 +128,8 @@ test('S1: a template is never moved past a slot that is still to be made from it
   });
 });
 
-test('templates are made and copied only where the server can do it, and never followed', () => {
-  holds(
+test('templates are made and copied only where the server can do it, and never followed', async () => {
+  await holds(
     mostly(templateViews, leaderViews),
     { create_template: 30, copy_from_template: 30, 'a status beside a template': 10 },
     (view) => {
@@ -151,8 +151,8 @@ test('templates are made and copied only where the server can do it, and never f
 });
 
 describe('what is dropped (S4)', () => {
-  test('no slot is dropped that is declared, followed, ignored, in use or temporary, or a primary’s table synchronization slot', () => {
-    holds(
+  test('no slot is dropped that is declared, followed, ignored, in use or temporary, or a primary’s table synchronization slot', async () => {
+    await holds(
       mostly(followerViews, leaderViews),
       { 'a drop on a primary by the ledger': 8, 'a drop on a standby by the ledger': 9, 'a drop of a copy': 6 },
       (any) => {
@@ -200,8 +200,8 @@ describe('what is dropped (S4)', () => {
     );
   });
 
-  test('what a copy replaces is damaged, another slot, or ahead, and nobody uses it', () => {
-    holds(mostly(fileCopyViews), 10, (view) => {
+  test('what a copy replaces is damaged, another slot, or ahead, and nobody uses it', async () => {
+    await holds(mostly(fileCopyViews), 10, (view) => {
       for (const action of plan(view).actions) {
         if (action.kind !== 'copy_slots') continue;
         for (const name of action.request.replace) {
@@ -213,8 +213,8 @@ describe('what is dropped (S4)', () => {
   });
 });
 
-test('S3: a lost slot is made anew only when asked to, and only when its loss is on record', () => {
-  holds(mostly(lossViews), { 'a recreation on request': 15, 'a recreation by recreate_lost': 10 }, (view) => {
+test('S3: a lost slot is made anew only when asked to, and only when its loss is on record', async () => {
+  await holds(mostly(lossViews), { 'a recreation on request': 15, 'a recreation by recreate_lost': 10 }, (view) => {
     for (const action of plan(view).actions) {
       if (action.kind !== 'create_logical_slot') continue;
       const lost = view.memory.lastStatus?.extras?.lost.get(action.slot);
@@ -228,8 +228,8 @@ test('S3: a lost slot is made anew only when asked to, and only when its loss is
   });
 });
 
-test('S6: only the holder of the leader key publishes', () => {
-  holds(anyView, 60, (view) => {
+test('S6: only the holder of the leader key publishes', async () => {
+  await holds(anyView, 60, (view) => {
     const published = ofKind(view, ['publish_status', 'publish_history', 'publish_slot_history']);
     if (published.length === 0) return;
     expect(holdsLeader(view)).toBe(true);
@@ -237,8 +237,8 @@ test('S6: only the holder of the leader key publishes', () => {
   });
 });
 
-test('S7: a server that is too old is only described', () => {
-  holds(anyView, 15, (view) => {
+test('S7: a server that is too old is only described', async () => {
+  await holds(anyView, 15, (view) => {
     if (view.local.contact.kind !== 'good' || view.local.look?.versionNum !== 100_023) return;
     const kinds = plan(view).actions.map((action) => action.kind);
     const allowed = [
@@ -253,8 +253,8 @@ test('S7: a server that is too old is only described', () => {
   });
 });
 
-test('a standby restarts only in its turn, and only with a leader that it knows', () => {
-  holds(mostly(fileCopyViews), 30, (view) => {
+test('a standby restarts only in its turn, and only with a leader that it knows', async () => {
+  await holds(mostly(fileCopyViews), 30, (view) => {
     if (ofKind(view, ['copy_slots']).length === 0) return;
     expect(view.consul.keys?.restartTurn?.session).toBe(sessionId(view.session));
     expect(view.consul.contact.kind).toBe('good');
@@ -263,8 +263,8 @@ test('a standby restarts only in its turn, and only with a leader that it knows'
   });
 });
 
-test('the same observation twice changes nothing but time', () => {
-  holds(anyView, 'always', (view) => {
+test('the same observation twice changes nothing but time', async () => {
+  await holds(anyView, 'always', (view) => {
     const times = { atMs: view.nowMs + 10, wallMs: view.nowWallMs + 10 };
     const { look } = view.local;
     const { keys } = view.consul;

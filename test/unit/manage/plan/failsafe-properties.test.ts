@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
 import { fold } from '../../../../src/agent/view/fold.ts';
@@ -85,7 +85,7 @@ const leaseOverInNewTerm: readonly { readonly what: Happening; readonly afterMs:
   { what: { kind: 'keys', holder: 'beta' }, afterMs: 0 },
 ];
 
-test('L11: beyond its lease a leader leads only by an agreement of all, and never again once it did not', () => {
+test('L11: beyond its lease a leader leads only by an agreement of all, and never again once it did not', async () => {
   const property = fc.property(happenings, (steps) => {
     let view = managed('alpha', { config, keys: managedKeys(listed) });
     const over = new Set<number>();
@@ -118,14 +118,14 @@ test('L11: beyond its lease a leader leads only by an agreement of all, and neve
       expect(leading).toBeNull();
     }
   });
-  assertProperty(
+  await assertProperty(
     property,
     { 'leading beyond the lease': 8, 'a step after the end of the term': 150, 'another leader': 100 },
     { numRuns: 1_000, examples: [[leaseOverInNewTerm]] },
   );
 });
 
-test('L11: as long as its word binds a member, nothing lets its server write, and it takes no key', () => {
+test('L11: as long as its word binds a member, nothing lets its server write, and it takes no key', async () => {
   const property = fc.property(
     fc.array(fc.record({ holder: fc.constantFrom('alpha', 'beta', null), afterMs: fc.constantFrom(0, 900, 6_000) }), {
       maxLength: 8,
@@ -158,5 +158,5 @@ test('L11: as long as its word binds a member, nothing lets its server write, an
       }
     },
   );
-  assertProperty(property, { 'a key that the leader has lost': 50 }, { numRuns: 200 });
+  await assertProperty(property, { 'a key that the leader has lost': 50 }, { numRuns: 200 });
 });

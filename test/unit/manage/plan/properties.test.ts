@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
 import { fold } from '../../../../src/agent/view/fold.ts';
@@ -24,8 +24,8 @@ import { assertProperty, met, type Minimum } from '../../../support/property.ts'
 import { nowMs, nowWallMs, sessionOf } from '../../../support/turns.ts';
 
 /** Rules of `src/manage/SPEC.md` that must hold whatever the View is. */
-function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): void {
-  assertProperty(fc.property(views, rule), minimum, { numRuns: 1_500 });
+async function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): Promise<void> {
+  await assertProperty(fc.property(views, rule), minimum, { numRuns: 1_500 });
 }
 
 /** What only a leader writes. */
@@ -41,14 +41,14 @@ const ofLeaders: readonly ActionKind[] = [
   ] as const),
 ];
 
-test('the same View gives the same plan, and none makes it throw', () => {
-  holds(anyManagedView, 'always', (view) => {
+test('the same View gives the same plan, and none makes it throw', async () => {
+  await holds(anyManagedView, 'always', (view) => {
     expect(equal(plan(view), plan(view))).toBe(true);
   });
 });
 
-test('L1, L7: a server is let write only in a term that is led, is listed, and has some of its lease left', () => {
-  holds(fc.oneof(anyManagedView, candidateViews), 90, (view) => {
+test('L1, L7: a server is let write only in a term that is led, is listed, and has some of its lease left', async () => {
+  await holds(fc.oneof(anyManagedView, candidateViews), 90, (view) => {
     const letting = plan(view).actions.filter((action) => letsWrite(action) && action.kind !== 'bootstrap');
     for (const action of letting) {
       const term = leadingTerm(view)!;
@@ -59,24 +59,28 @@ test('L1, L7: a server is let write only in a term that is led, is listed, and h
   });
 });
 
-test('in a standby cluster nothing lets a server write, and only its own WAL is a reason to take data away', () => {
-  holds(fc.oneof(anyManagedView, demotedViews), { 'a standby cluster': 350, 'a rewind or removal': 15 }, (view) => {
-    if (view.config?.lead.standbyCluster == null) return;
-    const { actions } = plan(view);
-    met('a standby cluster');
-    expect(actions.filter(letsWrite)).toEqual([]);
-    const remedies = actions.filter(
-      (action) =>
-        action.kind === 'rewind' || (action.kind === 'remove_data' && action.why.code !== 'bootstrapped_in_vain'),
-    );
-    if (view.local.disk?.kind !== 'cluster' || remedies.length === 0) return;
-    met('a rewind or removal');
-    expect(remoteLine(view)).not.toBeNull();
-  });
+test('in a standby cluster nothing lets a server write, and only its own WAL is a reason to take data away', async () => {
+  await holds(
+    fc.oneof(anyManagedView, demotedViews),
+    { 'a standby cluster': 350, 'a rewind or removal': 15 },
+    (view) => {
+      if (view.config?.lead.standbyCluster == null) return;
+      const { actions } = plan(view);
+      met('a standby cluster');
+      expect(actions.filter(letsWrite)).toEqual([]);
+      const remedies = actions.filter(
+        (action) =>
+          action.kind === 'rewind' || (action.kind === 'remove_data' && action.why.code !== 'bootstrapped_in_vain'),
+      );
+      if (view.local.disk?.kind !== 'cluster' || remedies.length === 0) return;
+      met('a rewind or removal');
+      expect(remoteLine(view)).not.toBeNull();
+    },
+  );
 });
 
-test('L1: in a term that is over nothing is published, and no other one begun', () => {
-  holds(anyManagedView, 30, (view) => {
+test('L1: in a term that is over nothing is published, and no other one begun', async () => {
+  await holds(anyManagedView, 30, (view) => {
     const isOver = heldTerm(view) !== null && leadingTerm(view) === null;
     if (!isOver) return;
     const kinds = plan(view).actions.map(({ kind }) => kind);
@@ -85,32 +89,36 @@ test('L1: in a term that is over nothing is published, and no other one begun', 
   });
 });
 
-test('the key is never given back while the server may write, but in pause', () => {
-  holds(anyManagedView, 50, (view) => {
+test('the key is never given back while the server may write, but in pause', async () => {
+  await holds(anyManagedView, 50, (view) => {
     const isGiven = plan(view).actions.some(({ kind }) => kind === 'release_leader');
     if (isGiven && view.config?.pause !== true) expect(mayWrite(view)).toBe(false);
   });
 });
 
-test('L8: a bid is made only of a server that does not write, and the key is taken only where nobody has it', () => {
+test('L8: a bid is made only of a server that does not write, and the key is taken only where nobody has it', async () => {
   const withoutPrimary = candidateViews.filter(({ consul }) =>
     [...(consul.keys?.members.values() ?? [])].every(({ value }) => value?.role !== 'primary'),
   );
-  holds(fc.oneof(anyManagedView, candidateViews, withoutPrimary), { 'a bid': 200, 'an acquisition': 15 }, (view) => {
-    const { actions, member } = plan(view);
-    if (member.extras?.bid != null) {
-      met('a bid');
-      expect(mayWrite(view)).toBe(false);
-    }
-    const isTaken = actions.some(({ kind }) => kind === 'acquire_leader');
-    if (!isTaken) return;
-    met('an acquisition');
-    expect(leaderName(view.consul.keys!)).toBeNull();
-  });
+  await holds(
+    fc.oneof(anyManagedView, candidateViews, withoutPrimary),
+    { 'a bid': 200, 'an acquisition': 15 },
+    (view) => {
+      const { actions, member } = plan(view);
+      if (member.extras?.bid != null) {
+        met('a bid');
+        expect(mayWrite(view)).toBe(false);
+      }
+      const isTaken = actions.some(({ kind }) => kind === 'acquire_leader');
+      if (!isTaken) return;
+      met('an acquisition');
+      expect(leaderName(view.consul.keys!)).toBeNull();
+    },
+  );
 });
 
-test('L7: a standby whose data a later leader has superseded neither bids to lead nor follows', () => {
-  holds(
+test('L7: a standby whose data a later leader has superseded neither bids to lead nor follows', async () => {
+  await holds(
     fc.oneof(anyManagedView, supersededViews),
     { 'a conflict without a bid': 45, 'a conflict with a bid': 45 },
     (view) => {
@@ -125,8 +133,8 @@ test('L7: a standby whose data a later leader has superseded neither bids to lea
   );
 });
 
-test('one step at a time: no two actions for the server', () => {
-  holds(anyManagedView, 70, (view) => {
+test('one step at a time: no two actions for the server', async () => {
+  await holds(anyManagedView, 70, (view) => {
     const lanes = plan(view)
       .actions.map(laneOf)
       .filter((lane) => lane === 'server' || lane === 'fence');
@@ -134,8 +142,8 @@ test('one step at a time: no two actions for the server', () => {
   });
 });
 
-test('in pause the server is left alone, but for what an operator asked, and for two primaries', () => {
-  holds(anyManagedView, 15, (view) => {
+test('in pause the server is left alone, but for what an operator asked, and for two primaries', async () => {
+  await holds(anyManagedView, 15, (view) => {
     if (view.config?.pause !== true) return;
     const leader = leaderName(view.consul.keys!);
     const isAnothers = leader !== null && leader !== view.self.name;
@@ -145,14 +153,14 @@ test('in pause the server is left alone, but for what an operator asked, and for
   });
 });
 
-test('L1: whoever has not led in a term for a moment never leads in it again', () => {
+test('L1: whoever has not led in a term for a moment never leads in it again', async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('keys' as const), keys: anyKeys }),
     fc.record({ kind: fc.constant('renewal' as const), ago: fc.constantFrom(0, 3_000, 9_000) }),
     fc.record({ kind: fc.constant('tick' as const) }),
   );
   const steps = fc.array(fc.record({ step, afterMs: fc.constantFrom(0, 500, 5_000, 9_000) }), { maxLength: 8 });
-  assertProperty(
+  await assertProperty(
     fc.property(anyManagedView, steps, (first, learnt) => {
       let view = first;
       let atMs = nowMs;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { plan } from '../../../../src/agent/plan/plan.ts';
 import { isTemplateName } from '../../../../src/domain/template.ts';
@@ -10,14 +10,14 @@ import { leaderViews, mostly, nativeViews } from '../../../support/focused-views
 import { assertProperty, met, type Minimum } from '../../../support/property.ts';
 
 /** Rules that must hold whatever the View is. */
-function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): void {
-  assertProperty(fc.property(views, rule), minimum, { numRuns: 800 });
+async function holds(views: fc.Arbitrary<View>, minimum: Minimum, rule: (view: View) => void): Promise<void> {
+  await assertProperty(fc.property(views, rule), minimum, { numRuns: 800 });
 }
 
 const lookOf = (view: View) => view.local.look!;
 
-test('a slot that PostgreSQL made on a standby is touched by nobody else', () => {
-  holds(mostly(nativeViews), { 'an action beside a synced slot': 20 }, (view) => {
+test('a slot that PostgreSQL made on a standby is touched by nobody else', async () => {
+  await holds(mostly(nativeViews), { 'an action beside a synced slot': 20 }, (view) => {
     for (const action of plan(view).actions) {
       // A probe reads a temporary copy.
       if (action.kind === 'probe_slot') continue;
@@ -29,8 +29,8 @@ test('a slot that PostgreSQL made on a standby is touched by nobody else', () =>
   });
 });
 
-test('a slot that is left to PostgreSQL gets here by no other means', () => {
-  holds(
+test('a slot that is left to PostgreSQL gets here by no other means', async () => {
+  await holds(
     mostly(nativeViews),
     { 'a native slot beside a copy or an advance': 45, 'a native slot alone': 100 },
     (view) => {
@@ -50,8 +50,8 @@ test('a slot that is left to PostgreSQL gets here by no other means', () => {
   );
 });
 
-test('PostgreSQL is asked to synchronise only where it can, and nothing stops it', () => {
-  holds(mostly(nativeViews), 45, (view) => {
+test('PostgreSQL is asked to synchronise only where it can, and nothing stops it', async () => {
+  await holds(mostly(nativeViews), 45, (view) => {
     if (!plan(view).actions.some(({ kind }) => kind === 'sync_slots')) return;
     const look = lookOf(view);
     expect(isNativePossible(view, look)).toBe(true);
@@ -60,8 +60,8 @@ test('PostgreSQL is asked to synchronise only where it can, and nothing stops it
   });
 });
 
-test('slots are marked and moved on primaries only', () => {
-  holds(mostly(leaderViews), { set_failover: 15, move_idle_slot: 8 }, (view) => {
+test('slots are marked and moved on primaries only', async () => {
+  await holds(mostly(leaderViews), { set_failover: 15, move_idle_slot: 8 }, (view) => {
     for (const { kind } of plan(view).actions) {
       if (kind !== 'set_failover' && kind !== 'move_idle_slot') continue;
       met(kind);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { FailoverSlotsConfig } from '../../../../src/domain/config.ts';
 import type { Lsn } from '../../../../src/domain/lsn.ts';
@@ -88,7 +88,7 @@ function namesOf(slots: readonly PhysicalSlot[], isWanted: (slot: PhysicalSlot) 
 const counts = fc.constantFrom(-1, 0, 1, 2, 3);
 const graces = fc.constantFrom(-1, 0, 1, 10);
 
-test('no slot is listed that keeps no WAL', () => {
+test('no slot is listed that keeps no WAL', async () => {
   const property = fc.property(
     counts,
     graces,
@@ -100,10 +100,10 @@ test('no slot is listed that keeps no WAL', () => {
       });
     },
   );
-  assertProperty(property, { 'a list beside a slot without WAL': 10 }, { numRuns: 60 });
+  await assertProperty(property, { 'a list beside a slot without WAL': 10 }, { numRuns: 60 });
 });
 
-test('with -1, a standby that is dead or confirms nothing blocks nobody for longer than the grace', () => {
+test('with -1, a standby that is dead or confirms nothing blocks nobody for longer than the grace', async () => {
   const property = fc.property(fc.constantFrom(0, 1, 10), moments, (standbySlotsGraceSeconds, history) => {
     live({ standbySlotsGraceSeconds }, history, ({ waitedFor, blockedForMs }) => {
       // one that hangs is told from one that is slow only after a second
@@ -112,19 +112,19 @@ test('with -1, a standby that is dead or confirms nothing blocks nobody for long
       for (const name of waitedFor) expect(blockedForMs(name)).toBeLessThan(limitMs);
     });
   });
-  assertProperty(property, { 'a standby beyond the grace': 15 }, { numRuns: 60 });
+  await assertProperty(property, { 'a standby beyond the grace': 15 }, { numRuns: 60 });
 });
 
-test('with -1, every standby that has all that is written is listed', () => {
+test('with -1, every standby that has all that is written is listed', async () => {
   const property = fc.property(graces, moments, (standbySlotsGraceSeconds, history) => {
     live({ standbySlotsGraceSeconds }, history, ({ waitedFor, healthy }) => {
       if (healthy.length > 0) expect(waitedFor).toEqual(expect.arrayContaining([...healthy]));
     });
   });
-  assertProperty(property, 25, { numRuns: 60 });
+  await assertProperty(property, 25, { numRuns: 60 });
 });
 
-test('with N, as many are listed as can be, and nobody waits for a dead one while N are healthy', () => {
+test('with N, as many are listed as can be, and nobody waits for a dead one while N are healthy', async () => {
   const property = fc.property(fc.integer({ min: 1, max: 3 }), graces, moments, (count, grace, history) => {
     live({ standbySlotsMinConfirmed: count, standbySlotsGraceSeconds: grace }, history, (seen) => {
       expect(seen.waitedFor).toHaveLength(Math.min(count, seen.usable.length));
@@ -135,5 +135,9 @@ test('with N, as many are listed as can be, and nobody waits for a dead one whil
       expect(dead).toEqual([]);
     });
   });
-  assertProperty(property, { 'too few usable slots': 5, 'a dead standby beside N healthy ones': 10 }, { numRuns: 60 });
+  await assertProperty(
+    property,
+    { 'too few usable slots': 5, 'a dead standby beside N healthy ones': 10 },
+    { numRuns: 60 },
+  );
 });
