@@ -1,6 +1,5 @@
 import { LogicalReplicationService, PgoutputPlugin, type Pgoutput } from 'pg-logical-replication';
 import { setTimeout as delay } from 'node:timers/promises';
-import { formatLsn, parseLsn } from '../../src/domain/lsn.ts';
 import { activity } from '../sandbox/activity.ts';
 
 export interface ConsumerOptions {
@@ -108,18 +107,14 @@ export class Consumer {
     service.on('data', (_lsn: string, message: Pgoutput.Message) => {
       if (message.tag === 'relation') this.#tables.add(message.name);
       if (message.tag === 'insert') this.#store(message.new);
-      // The start of the commit record, not its end: the package confirms one byte more than it is given, and the next
-      // commit may begin right at the end of this one.
-      if (message.tag !== 'commit' || message.commitLsn === null) return;
+      if (message.tag !== 'commit' || message.commitEndLsn === null) return;
       this.#confirmed = message.commitEndLsn;
-      void service.acknowledge(message.commitLsn);
+      void service.acknowledge(message.commitEndLsn);
     });
     // Between transactions everything that was sent is stored. A consumer that says nothing then is cut off after
     // wal_sender_timeout, and a primary that stops in order waits for it all that time.
     service.on('heartbeat', (lsn: string, _timestamp: number, mustRespond: boolean) => {
-      const sent = parseLsn(lsn) ?? 0n;
-      // one byte less, for the same reason as above
-      if (mustRespond && sent > 0n) void service.acknowledge(formatLsn(sent - 1n));
+      if (mustRespond) void service.acknowledge(lsn);
     });
     const { publication, remembers = false } = this.#options;
     const from = remembers ? this.#confirmed : null;
