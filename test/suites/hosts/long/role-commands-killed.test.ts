@@ -144,7 +144,8 @@ describe.each(majorsOr([15, 18]))('demote and rejoin on PostgreSQL %i, with ACLs
     ['rejoin --force', ['has diverged', 0.1]],
     ['rejoin --force', ['Rewinding', 0.1]],
     ['rejoin --force', ['Rewinding', 0.7]],
-    ['rejoin --force', ['Installed', 0]],
+    // Also "not installed": the consumer can move the slot beyond the WAL that the rewind has copied. It is then copied after the start.
+    ['rejoin --force', ['nstalled', 0]],
     ['rejoin --force', ['Starting', 0.1]],
     ['rejoin --force --rebuild', ['Taking', 0.05]],
     ['rejoin --force --rebuild', ['Taking', 0.7]],
