@@ -263,6 +263,8 @@ export interface Memory {
   readonly awaitingSnapshot: { readonly members: string; readonly sinceMs: number };
   /** Primary: the declared logical slots that are missing here, and since when. */
   readonly uncreated: ReadonlyMap<string, number>;
+  /** The logical slots that this agent has created for a declaration, until `status` lists them as declared or retiring. */
+  readonly justCreated: ReadonlySet<string>;
   /** Updated while this server is a standby, and still present at its promotion. */
   readonly asStandby: SlotsBeforePromotion | null;
   /** This member's key as an earlier run of the agent left it; null = there was none, or it was already used. */

@@ -75,6 +75,25 @@ describe(`consul kv as the only interface, PostgreSQL ${major}`, { timeout: 2 * 
     expect(await put(cluster(), orders, logical)).toMatchObject({ state: 'accepted' });
   });
 
+  test('a slot whose key is deleted while it is being created is retired, and no lost configuration is reported', async () => {
+    const late = 'config/slots/late';
+    const published = async () => (await cluster().read()).status?.value?.extras;
+    const waiting = { timeout: timeoutMs };
+    await alpha().server.withClient(async (session) => {
+      // The creation waits for this transaction.
+      await session.query('begin; select txid_current()');
+      await put(cluster(), late, logical);
+      await expect.poll(async () => (await slotsOn(alpha().server)).has('late'), waiting).toBe(true);
+      await kv(cluster(), 'DELETE', late);
+      await expect.poll(async () => (await published())?.declared, waiting).not.toContain('late');
+      await session.query('commit');
+    });
+    await untilProblem(alpha(), 'slot_retiring', /late/);
+    await untilNoProblem(alpha(), 'config_deleted');
+    await alpha().server.query(`select pg_drop_replication_slot('late')`);
+    await untilNoProblem(alpha(), 'slot_retiring');
+  });
+
   test.each(['slots/audit', 'config.json'])('the key %s is answered although nothing reads it', async (path) => {
     const answer = async () => (await cluster().read()).configStatus?.value?.slotKeys.get(path);
     await kv(cluster(), 'PUT', path, logical);

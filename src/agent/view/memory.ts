@@ -5,6 +5,7 @@ import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { Ledger } from '../../domain/local.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { furthestOf, type ServerLook } from '../../domain/server.ts';
+import { isTemplateName } from '../../domain/template.ts';
 import { noLeadMemory } from '../../manage/view/lead-memory.ts';
 import { noRequests } from '../../manage/view/requests.ts';
 import { bytesReadBy, paidUntilAfter } from '../../slots/view/allowance.ts';
@@ -21,6 +22,7 @@ import { noNativeMemory } from '../../slots/view/native-memory.ts';
 import { olderCopyAfterLook } from '../../slots/view/older-copy.ts';
 import { noPositions, positionsAfterLook, positionsAfterOutcome } from '../../slots/view/positions.ts';
 import { remoteReportOf } from '../../slots/view/remote-slots.ts';
+import { justCreatedAfter } from '../../slots/view/retirement.ts';
 import { skipAfterStart } from '../../slots/view/skipped-wal.ts';
 import { slotMemoriesAfter, unknownSlot } from '../../slots/view/slot-memory.ts';
 import { gateAfterChange, gateAfterLook } from '../../slots/view/standby-gate.ts';
@@ -79,6 +81,7 @@ export function noMemory(nowMs: number): Memory {
     snapshotLoggedAtMs: null,
     awaitingSnapshot: { members: '', sinceMs: nowMs },
     uncreated: new Map(),
+    justCreated: new Set(),
     native: noNativeMemory(nowMs),
     asStandby: null,
     formerSelf: null,
@@ -117,6 +120,7 @@ export function memoryAfterKeys(view: View, keys: ClusterKeys): Memory {
     ...view.memory,
     formerSelf: view.consul.keys === null ? (keys.members.get(view.self.name)?.value ?? null) : view.memory.formerSelf,
     lastStatus: keys.status?.value ?? view.memory.lastStatus,
+    justCreated: justCreatedAfter(view.memory.justCreated, keys.status?.value?.extras ?? null),
     lastSlotHistory: keys.slotHistory?.value ?? view.memory.lastSlotHistory,
     membersIndex: index === membersIndex.next ? membersIndex : { ...membersIndex, next: index, nextAtMs: view.nowMs },
   };
@@ -239,6 +243,9 @@ export function memoryAfterOutcome(view: View, outcome: Extract<Outcome, { kind:
   switch (action.kind) {
     case 'stop_server':
       return result instanceof Map ? withReadings(memory, { beforeStop: result }) : memory;
+    case 'create_logical_slot':
+      if (result === null || action.isUndeclared === true || isTemplateName(action.slot)) return memory;
+      return { ...memory, justCreated: new Set(memory.justCreated).add(action.slot) };
     case 'copy_slots': {
       const copies = new Map(memory.copies);
       const slots = new Map(memory.slots);

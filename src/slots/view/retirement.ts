@@ -65,7 +65,17 @@ function isRemoved({ consul: { keys }, ledger }: View, name: string, incarnation
 /** Whether the leader last published the slot as declared, or as in its grace period. */
 export function wasAskedFor(view: View, name: string): boolean {
   const before = lastPublished(view);
-  return before !== null && (declaredIn(before).has(name) || before.retiring?.has(name) === true);
+  return before !== null && asksFor(before, name);
+}
+
+function asksFor(status: StatusExtras, name: string): boolean {
+  return declaredIn(status).has(name) || status.retiring?.has(name) === true;
+}
+
+/** Once `status` has the finished slot and its declaration or grace period, every later leader knows why the slot exists. */
+export function justCreatedAfter(names: ReadonlySet<string>, status: StatusExtras | null): ReadonlySet<string> {
+  if (names.size === 0 || status === null) return names;
+  return new Set(names.values().filter((name) => !status.logical.has(name) || !asksFor(status, name)));
 }
 
 /**
@@ -74,6 +84,8 @@ export function wasAskedFor(view: View, name: string): boolean {
  */
 export function isKeptUndeclared(view: View, config: DynamicConfig, name: string): boolean {
   if (config.parts?.keyed.has(name) === true) return true;
+  // A creation waits for running transactions. A declaration that is deleted meanwhile has left no trace in `status` either.
+  if (view.memory.justCreated.has(name)) return false;
   return !mandateOf(view.self).restoresConfig && isOnDefaults(config) && !wasAskedFor(view, name);
 }
 

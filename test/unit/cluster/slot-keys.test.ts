@@ -142,6 +142,17 @@ describe('without the key config', () => {
     expect(codesOf(read(view, { config: '{}' }))).toEqual([]);
   });
 
+  test('a slot that this agent has just created is retired, until status has recorded that', () => {
+    const before = read(started(), unwritten);
+    const view = { ...before, memory: { ...before.memory, justCreated: new Set(['orders']) } };
+    const status = { status: aKey(wantedStatus(view)) };
+    expect([codesOf(view), [...retiringSlots(view).keys()]]).toEqual([[], ['orders']]);
+    expect(read(view, unwritten, { status: aKey(wantedStatus(before)) }).memory.justCreated.size).toBe(1);
+    const recorded = read(view, unwritten, status);
+    expect(recorded.memory.justCreated.size).toBe(0);
+    expect([codesOf(recorded), [...retiringSlots(recorded).keys()]]).toEqual([[], ['orders']]);
+  });
+
   test('a physical slot that slotkeeper made is reported too', () => {
     const { ledger, consul } = started();
     const view = withLook('alpha', { slots: [aPhysicalSlot({ name: 'orders' })] }, { config: null, ledger, consul });
