@@ -13,6 +13,7 @@ cluster/promotion-cost.ts:
   - because: '`rankingWithPoll` gives this standby a role and an end, so it is always in the order, with that end.'
     mutants:
       - 'promotionCost, here === undefined -> false'
+      - 'promotionCost, throw new Error(`the ranking lacks ${name}`); -> ;'
       - 'commitLosses, here.end === null -> false'
   - because: Only a slot that would survive has no reason, and such a slot is not at risk. The types need the test.
     mutants:
