@@ -23,9 +23,10 @@ describe.each(tested)('PostgreSQL %i, %s', { timeout: 6 * timeoutMs }, (major, m
 
   /** Until `to` has the slot, and whatever is acknowledged: what replication loses is not the slot's doing. */
   async function untilCovered(from: string, to: string): Promise<void> {
+    // The copy comes first: the only synchronous standby is not restarted for it while it would replay much WAL.
+    await untilReady(cluster(), ['orders'], [to], from);
     await serverOf(from).alterSystem({ synchronous_standby_names: to });
     await untilSynchronous(serverOf(from), [to]);
-    await untilReady(cluster(), ['orders'], [to], from);
     await rows.untilMore(200);
   }
 
