@@ -107,9 +107,10 @@ describe.each(await completePostgres())('on PostgreSQL $major', { timeout: 20 * 
     [/Taking/, 300, ['--rebuild']],
     [/Taking/, 700, ['--rebuild']],
   ])('rejoin completes after it was killed at %s and %i ms %j', async (line, afterMs, flags) => {
-    // The earlier tests leave gigabytes of WAL behind the idle slot, and `rejoin` fetches such WAL for one minute only.
-    await member(primary).server.query(`select pg_replication_slot_advance('idle', pg_current_wal_lsn())`);
     const former = member(await diverge());
+    // The earlier tests leave gigabytes of WAL behind the idle slot, and `rejoin` fetches such WAL for one minute only.
+    // An advance before the failover would be lost, because the copy follows later.
+    await member(primary).server.query(`select pg_replication_slot_advance('idle', pg_current_wal_lsn())`);
     const before = await configurationOf(former.server);
     await runCommand(former, ['rejoin', '--force', ...flags], line, afterMs);
     expect(await slotkeeper(former, 'rejoin', '--force', ...flags)).toContain('2 of 2 slots ready');
