@@ -9,27 +9,40 @@ import type { Address, Credentials } from '../settings.ts';
 import { systemIdentifier } from '../sql/system-identifier.ts';
 import { pingOrMute } from './ping.ts';
 
-/** The longest time that `askServer` waits for a silent host. */
-const askServerMs = 1_000;
+/** The longest wait for a silent host. It is short, because it delays a promotion. */
+const silenceMs = 1_000;
+/** The longest wait for a server that replies. The login and the queries need several round trips, and it may be busy or far away. */
+const answerMs = 5_000;
 
 /**
  * Asks the server on another host for its role. The login can fail or hang for any reason, also on this side, while the server's
  * open sessions commit. So a ping, which needs no login, shows whether it runs. Rejects only if `stop` is aborted.
  */
 export async function askServer(address: Address, credentials: Credentials, stop: AbortSignal): Promise<ServerAnswer> {
-  const pinged = pingOrMute(address, credentials.user, askServerMs);
+  const withoutLogin = askWithPing(address, credentials.user);
+  const silence = new AbortController();
+  const giveUpIfSilent = async (): Promise<void> => {
+    if ((await withoutLogin).kind !== 'error') silence.abort();
+  };
+  const timer = setTimeout(() => void giveUpIfSilent(), silenceMs);
   try {
-    return await askWithLogin(address, credentials, withTimeout(stop, askServerMs));
+    return await askWithLogin(address, credentials, AbortSignal.any([withTimeout(stop, answerMs), silence.signal]));
   } catch (error) {
     stop.throwIfAborted();
     if (error instanceof ServerError && error.sqlstate !== null) return { kind: 'error' };
-    const reply = await pinged;
-    return { kind: reply === 'none' || reply === 'mute' ? reply : 'error' };
+    return await withoutLogin;
+  } finally {
+    clearTimeout(timer);
   }
 }
 
+async function askWithPing(address: Address, user: string): Promise<ServerAnswer> {
+  const reply = await pingOrMute(address, user, silenceMs);
+  return { kind: reply === 'none' || reply === 'mute' ? reply : 'error' };
+}
+
 async function askWithLogin(address: Address, credentials: Credentials, limit: AbortSignal): Promise<ServerAnswer> {
-  const limits = { connectTimeoutMs: askServerMs, statementTimeoutMs: askServerMs };
+  const limits = { connectTimeoutMs: answerMs, statementTimeoutMs: answerMs };
   const connection = await connect(address, credentials, limits, limit);
   try {
     const position = await connection.run(standbyPosition(), limit);

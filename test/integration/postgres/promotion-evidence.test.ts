@@ -29,6 +29,7 @@ import { signalProcess } from '../../sandbox/system.ts';
 import { makeAuthority } from '../../support/certificates.ts';
 import { eventually } from '../../support/eventually.ts';
 import { oneInCi } from '../../support/extent.ts';
+import { Proxy } from '../../support/proxy.ts';
 import { systemClock } from '../../support/system-clock.ts';
 import { eachPostgres, localServer, never, superuser } from './servers.ts';
 
@@ -594,6 +595,18 @@ describe.each(tested)('the evidence for a promotion on PostgreSQL $version', (po
     expect(promotionObstacles).toEqual([
       { kind: 'catalogs', database: 'postgres', message: expect.stringContaining(catalog!.path) as string },
     ]);
+  });
+
+  test('a primary is recognized although the login and the queries take more than a second', async () => {
+    const proxy = await Proxy.to({ host: '127.0.0.1', port: primary.port });
+    onTestFinished(() => proxy.close());
+    proxy.delay(400, 'to client');
+    const answer = () => askServer({ ...proxy.address, database: 'postgres' }, superuser, never);
+    await expect
+      .poll(answer, { timeout: 20_000 })
+      .toEqual({ kind: 'primary', systemIdentifier: expect.stringMatching(/^\d+$/) as string });
+    proxy.blackHole();
+    expect(await answer()).toEqual({ kind: 'mute' });
   });
 
   test('a primary in a smart shutdown still counts as running', async () => {
