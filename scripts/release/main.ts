@@ -19,6 +19,9 @@ const taskOfPart = new Map([
   ['mutants', 'test-mutants'],
 ]);
 
+/** It runs one state at a time on a loaded machine, so beside other files it would exceed its two hours. */
+const fullSweep = 'test/suites/sweep/long/all.test.ts';
+
 /** Runs a task of scripts/tasks.js, unless the check was interrupted. Resolves to whether it succeeded. */
 async function runTask(args: readonly string[], recording?: Recording): Promise<boolean> {
   if (interruption.signal.aborted) return false;
@@ -46,8 +49,11 @@ async function runItems(open: readonly Item[], version: Version): Promise<void> 
     ...items.map(({ name }) => name),
   ];
   const ofSuites = open.filter(({ part }) => !taskOfPart.has(part) && part !== 'versions');
-  const names = new Set(ofSuites.map(({ part }) => part));
-  if (names.size > 0) await runTask(['test', ...names, '--release', ...filters(ofSuites)], { file, version });
+  const isAlone = ({ name }: Item): boolean => name === fullSweep;
+  for (const together of [ofSuites.filter((item) => !isAlone(item)), ofSuites.filter(isAlone)]) {
+    const names = new Set(together.map(({ part }) => part));
+    if (names.size > 0) await runTask(['test', ...names, '--release', ...filters(together)], { file, version });
+  }
   const ofVersions = open.filter(({ part }) => part === 'versions');
   if (ofVersions.length > 0)
     await runTask(['test-versions', ...filters(ofVersions)], { file, version, part: 'versions' });
