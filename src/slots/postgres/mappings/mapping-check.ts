@@ -45,6 +45,8 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
   let known = new Map<string, { readonly slot: Holder; state: Proof }>();
   let running: Promise<void> | null = null;
   let retryAtMs = -Infinity;
+  /** The end of the WAL that the last check had to read. */
+  let checkedUntil: Lsn = 0n;
 
   const unproved = () => [...known.values()].filter(({ state }) => state !== complete);
 
@@ -69,6 +71,7 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
     }
     const nowMs = clock.monotonicMs();
     retryAtMs = nowMs + Math.max(retryMs, 10 * (nowMs - startedAtMs));
+    checkedUntil = look.replayedLsn ?? 0n;
   };
 
   const briefly = (work: Promise<void>): Promise<void> =>
@@ -83,6 +86,15 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
   const entryOf = (slot: Holder) => {
     const entry = known.get(slot.name);
     return entry?.slot.identity === slot.identity && entry.slot.restartLsn <= slot.restartLsn ? entry : undefined;
+  };
+
+  const isDue = (holders: readonly Holder[]): boolean => {
+    const waiting = holders.filter((slot) => entryOf(slot)?.state !== complete);
+    if (waiting.length === 0) return false;
+    if (clock.monotonicMs() >= retryAtMs) return true;
+    if (waiting.some((slot) => entryOf(slot)?.state.kind === 'checking')) return true;
+    // The slots can overtake a long check, which then misses their former WAL. The pause only keeps the same WAL from being read again.
+    return waiting.every(({ restartLsn }) => restartLsn > checkedUntil);
   };
 
   return {
@@ -112,8 +124,7 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
         const entry = entryOf(slot);
         if (entry !== undefined && keptFrom !== null && slot.restartLsn >= keptFrom) entry.state = complete;
       }
-      const isDue = unproved().some(({ state }) => state.kind === 'checking' || clock.monotonicMs() >= retryAtMs);
-      if (isDue && running === null && look.replayedLsn !== null) {
+      if (isDue(holders) && running === null && look.replayedLsn !== null) {
         running = check(look).finally(() => (running = null));
         await briefly(running);
       }

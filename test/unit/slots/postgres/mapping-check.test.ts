@@ -73,6 +73,25 @@ test.each([
   expect(world.scans).toEqual([[100n], [200n]]);
 });
 
+test('a long check that failed is repeated as soon as the slots no longer need any of its WAL', async () => {
+  const { world, check } = anAgent();
+  const reasonsAt = async (replayedLsn: Lsn, a: Lsn, b: Lsn) =>
+    reasonsIn(await check.annotate(aStandbyLook({ replayedLsn, slots: [slot('a', a), slot('b', b)] })));
+  world.result = () => {
+    world.nowMs += 40_000;
+    return Promise.resolve('the WAL is missing');
+  };
+  expect(await reasonsAt(500n, 100n, 200n)).toEqual(['mappings_missing', 'mappings_missing']);
+  world.result = () => Promise.resolve(null);
+  world.nowMs += 5_000;
+  expect(await reasonsAt(800n, 400n, 600n)).toEqual(['mappings_missing', 'mappings_missing']);
+  expect(await reasonsAt(900n, 550n, 600n)).toEqual([null, null]);
+  expect(world.scans).toEqual([
+    [100n, 200n],
+    [550n, 600n],
+  ]);
+});
+
 test('a proof ends when a mapping that the slot needs is removed or overwritten', async () => {
   const { world, see } = anAgent();
   await see(slot('a', 100n), slot('b', 300n));
