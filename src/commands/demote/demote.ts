@@ -40,8 +40,8 @@ const instead = { beside: 'run patronictl switchover', manage: 'run slotkeeper s
 
 /** How long consumers may delay the shutdown. One that is cut off gets its unconfirmed rows again. */
 const consumersMs = 5_000;
-/** The successor has confirmed the WAL before the shutdown ends, so this only covers a slow answer. */
-const confirmedWithinMs = 5_000;
+/** The successor has confirmed the WAL before the shutdown ends, so this only covers slow answers, of up to 5 s each. */
+const confirmedWithinMs = 15_000;
 /** How long the agent has for publishing the consumers' last positions. */
 const publishedWithinMs = 5_000;
 const pollMs = 50;
