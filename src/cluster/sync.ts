@@ -45,6 +45,12 @@ export function isListedByHand(keys: ClusterKeys, name: string): boolean {
   return confirmsCommits(roleOnPrimary(keys, name));
 }
 
+/** A leader whose poll has failed does not report its synchronous standbys, even if its server is known to run. */
+export function leaderReportsStandbys(keys: ClusterKeys): boolean {
+  const leader = keys.members.get(leaderName(keys) ?? '')?.value;
+  return leader?.state === 'running' && leader.extras?.isUnpolled !== true;
+}
+
 /** Undefined = the standby has not caught up, does not stream from the primary, or slotkeeper maintains the list. */
 export function roleOnPrimary(keys: ClusterKeys, name: string): CommitRole | undefined {
   const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;

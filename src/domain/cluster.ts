@@ -240,7 +240,7 @@ export interface MemberExtras {
   readonly stoppedData?: StoppedData;
   /** While there is no leader: of how many of the last leader's slots it has no valid copy. */
   readonly absentSlots?: number;
-  /** Its standby runs, but the last poll has failed, so the key says nothing about its stream. */
+  /** Its server runs, but the last poll has failed, so the key says nothing about its streams. */
   readonly isUnpolled?: true;
   readonly problems: readonly string[];
 }

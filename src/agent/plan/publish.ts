@@ -129,7 +129,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(heard.size === 0 ? {} : { heard }),
       ...(stoppedData === undefined ? {} : { stoppedData }),
       ...(absent === null ? {} : { absentSlots: absent }),
-      ...(fresh === null && answeringServer(view.local)?.role === 'standby' ? { isUnpolled: true } : {}),
+      ...(fresh === null && answeringServer(view.local) !== null ? { isUnpolled: true } : {}),
       wantsSnapshot: waitsForSnapshot(view) || nativeWantsSnapshot(view),
       problems,
     },

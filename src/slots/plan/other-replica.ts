@@ -5,7 +5,7 @@
 // restart while the others are away, unless the operator has set `restart: allow`.
 
 import { missingMembersIn } from '../../cluster/roster.ts';
-import { isListedByHand, isSyncStandby, roleOnPrimary } from '../../cluster/sync.ts';
+import { isListedByHand, isSyncStandby, leaderReportsStandbys, roleOnPrimary } from '../../cluster/sync.ts';
 import { type ClusterKeys, type Key, leaderName, type Member, noKeys } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Reason } from '../../domain/reason.ts';
@@ -28,9 +28,8 @@ export function withoutOtherReplica(view: View, config: DynamicConfig): Reason |
   return waitFor(new Map(replicas.map(([name, { value }]) => [name, value?.state ?? 'unknown'])));
 }
 
-/** A leader whose poll has failed does not report its synchronous standbys. */
 function mayHoldUpCommits(keys: ClusterKeys, { lead }: DynamicConfig, name: string): boolean {
-  if (keys.members.get(leaderName(keys) ?? '')?.value?.state !== 'running') return true;
+  if (!leaderReportsStandbys(keys)) return true;
   return isListedByHand(keys, name) || (lead.synchronousModeStrict && isSyncStandby(keys, name));
 }
 

@@ -142,6 +142,14 @@ describe('the service', () => {
     expect(plan(withLook('alpha', { replication, settings })).member.extras?.hasNoSpareStandby).toBe(expected);
   });
 
+  test('of a running primary says that the poll has failed', () => {
+    const view = aView('alpha');
+    const probe = { accepts: true, identity: view.local.look } as View['local']['health']['probe'];
+    const { member } = plan(inTrouble('alpha', { health: { ...view.local.health, probe } }));
+    expect(member).toMatchObject({ state: 'running', extras: { isUnpolled: true } });
+    expect(plan(view).member.extras?.isUnpolled).toBeUndefined();
+  });
+
   test('is registered once, and again when its role changes', () => {
     const view = registered(aView('beta'));
     expect(kindsOf(view)).not.toContain('register_service');

@@ -187,8 +187,8 @@ describe('while the other standby has been missing for long', () => {
     };
     const alone = (role: CommitRole, over: Partial<View> = {}): View =>
       withMember(withCommitRole(role, over, []), 'alpha', {}, { hasNoSpareStandby: true });
-    const strict = (): View => {
-      const lead = { ...aConfig().lead, synchronousMode: true, synchronousModeStrict: true };
+    const strict = (over = {}): View => {
+      const lead = { ...aConfig().lead, synchronousMode: true, synchronousModeStrict: true, ...over };
       const view = withCommitRole('async', { config: aConfig({ lead }) }, []);
       return { ...view, self: { ...view.self, ha: 'manage' } };
     };
@@ -209,8 +209,11 @@ describe('while the other standby has been missing for long', () => {
       expect(holdOf({ ...view, local: { ...view.local, look } }, 'copy of orders')).toContain('commits would wait');
     });
 
-    test("no standby with much to replay is restarted while the leader's poll fails", () => {
-      const view = replaying(withMember(alone('async'), 'alpha', { state: 'unknown' }), 65n);
+    test.for<[string, View]>([
+      ['does not answer', withMember(alone('async'), 'alpha', { state: 'unknown' })],
+      ['refuses its agent', withMember(withCommitRole('async', {}, []), 'alpha', {}, { isUnpolled: true })],
+    ])("no standby with much to replay is restarted while the leader's server %s", ([, troubled]) => {
+      const view = replaying(troubled, 65n);
       expect(pauses(view)).toBeNull();
       expect(kindsOf(view)).not.toContain('copy_slots');
     });
@@ -233,6 +236,7 @@ describe('while the other standby has been missing for long', () => {
       ['it never streams', withOwnTag(alone('sync'), 'nostream')],
       ['strict mode can choose another', withGamma({})],
       ['strict mode never chooses it', withOwnTag(strict(), 'nosync')],
+      ['it is in a standby cluster', strict({ standbyCluster: { host: 'far', followSlots: true } })],
       ['the operator allows restarts', alone('sync', { config: aConfig({}, { restart: 'allow' }) })],
     ])('a standby with much to replay may restart if %s', ([, view]) => {
       expect(pauses(replaying(view, 1_000n))).toBe(false);
