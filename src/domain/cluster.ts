@@ -226,7 +226,7 @@ export interface MemberExtras {
   readonly laggingStandbys?: ReadonlyMap<string, bigint>;
   /** A primary whose synchronous standbys others choose: its standbys by slot, or else by application name; absent = none or unknown. */
   readonly commitRoles?: ReadonlyMap<string, CommitRole>;
-  /** Such a primary: no more standbys can confirm its commits than these wait for. */
+  /** Such a primary, or one in strict mode: no more standbys can confirm its commits than these wait for. */
   readonly hasNoSpareStandby?: true;
   /** Present while `slot_history` lacks what this member knows from its time as the primary. */
   readonly formerPrimary?: FormerPrimaryReport;

@@ -16,6 +16,7 @@ import { ownVote } from '../../manage/plan/quorum-votes.ts';
 import { needsFinalLook, ownBid, ownCandidacy } from '../../manage/plan/race.ts';
 import { acknowledgedPause } from '../../manage/plan/saved-config.ts';
 import { handoverWaits } from '../../manage/plan/switchover.ts';
+import { isStrictWithoutSpare } from '../../manage/plan/sync-choice.ts';
 import { ownRollCall } from '../../manage/view/handover.ts';
 import { isJustInterrupted } from '../../manage/view/interruption.ts';
 import { ownProgress } from '../../manage/view/own-progress.ts';
@@ -71,6 +72,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
   const consumers = publishedConsumers(view);
   const progress = ownProgress(view);
   const commitRoles = reportedCommitRoles(view);
+  const lacksSpare = hasNoSpareStandby(view) || (self.ha === 'manage' && isStrictWithoutSpare(view));
   const tableSyncs = readyTableSyncs(view).map(({ slot }) => slot);
   const isServing = self.ha === 'manage' || answeringServer(view.local) !== null;
   return {
@@ -123,7 +125,7 @@ export function wantedMember(view: View, problems: readonly string[]): Member {
       ...(silent.size === 0 ? {} : { silentStandbys: silent }),
       ...(lagging.size === 0 ? {} : { laggingStandbys: lagging }),
       ...(commitRoles.size === 0 ? {} : { commitRoles }),
-      ...(hasNoSpareStandby(view) ? { hasNoSpareStandby: true } : {}),
+      ...(lacksSpare ? { hasNoSpareStandby: true } : {}),
       ...(consumers.size === 0 ? {} : { consumers }),
       ...(progress === null ? {} : { progress }),
       ...(heard.size === 0 ? {} : { heard }),

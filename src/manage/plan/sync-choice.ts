@@ -8,6 +8,7 @@ import type { DynamicConfig } from '../../domain/config.ts';
 import { lagBehind } from '../../domain/lag.ts';
 import { type Lsn, maxLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { configOf, freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { isOwnStream } from '../view/member-streams.ts';
 import { strangersNamed } from '../view/quorum-proof.ts';
@@ -66,6 +67,15 @@ export function wantedVoters(view: View, config: DynamicConfig, look: ServerLook
   const fit = electable.filter((standby) => promotionGuard !== 'require' || !lacksSlots(standby));
   const voters = [...new Set([...fit, ...electable, ...ranked])];
   return voters.slice(0, Math.max(fit.length, synchronousNodeCount)).map(({ name }) => name);
+}
+
+/** Whether commits on this primary would wait for a synchronous standby that stops, because no other could replace it at once. */
+export function isStrictWithoutSpare(view: View): boolean {
+  const look = freshLook(view.local);
+  const config = configOf(view);
+  if (look?.role !== 'primary' || config === null) return false;
+  const { synchronousMode, synchronousModeStrict } = config.lead;
+  return synchronousMode && synchronousModeStrict && eligibleStandbys(view, config, look).length <= 1;
 }
 
 function byPreference(a: Standby, b: Standby): number {

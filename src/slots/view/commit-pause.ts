@@ -3,7 +3,7 @@
 // A restarted standby streams again only after it has replayed all its WAL since the last restartpoint. On a busy cluster that takes
 // minutes. If no other standby can confirm commits meanwhile, such a restart needs an explicit `restart: allow`.
 
-import { leaderReportsStandbys, roleOnPrimary } from '../../cluster/sync.ts';
+import { leaderReportsStandbys, roleOnPrimary, standbysUnder } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { mandateOf } from '../../turn/mandate.ts';
@@ -24,11 +24,19 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   const { name } = view.self;
   const tags = keys.members.get(name)?.value?.tags;
   if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
-  // A standby has no role during a break of its stream, although commits wait for it.
-  if (leaderKey?.extras?.hasNoSpareStandby === true) return roleOnPrimary(keys, name) !== 'async';
+  const hasNoSpare = leaderKey?.extras?.hasNoSpareStandby === true;
   const { synchronousMode, synchronousModeStrict } = config.lead;
   const isStrict = mandateOf(view.self).runsServer && synchronousMode && synchronousModeStrict;
-  return isStrict && standbyClusterOf(view) === null && tags?.nosync !== true && !hasSuccessor(keys, name);
+  // A standby has no role during a break of its stream, although commits wait for it.
+  if (!isStrict) return hasNoSpare && roleOnPrimary(keys, name) !== 'async';
+  if (standbyClusterOf(view) !== null || tags?.nosync === true) return false;
+  // Only the leader knows whether a standby that streams has caught up, and lags little enough.
+  return !hasSuccessor(keys, name) || (hasNoSpare && !isAnotherListedInstead(keys, name));
+}
+
+function isAnotherListedInstead(keys: ClusterKeys, self: string): boolean {
+  const listed = standbysUnder(keys, leaderName(keys) ?? '');
+  return listed.length > 0 && !listed.includes(self);
 }
 
 function replaysLong({ redoLsn, receivedLsn, settings }: ServerLook): boolean {
@@ -36,7 +44,7 @@ function replaysLong({ redoLsn, receivedLsn, settings }: ServerLook): boolean {
   return redoLsn !== undefined && receivedLsn !== null && receivedLsn - redoLsn > shortReplayBytes;
 }
 
-/** Whether `synchronous_mode` could choose another standby at once. */
+/** Whether another standby streams that `synchronous_mode` may choose. A leader of an earlier release reports nothing about spares. */
 function hasSuccessor(keys: ClusterKeys, self: string): boolean {
   return [...keys.members].some(([name, { session, value }]) => {
     if (name === self || session === null || value?.state !== 'running' || value.tags.nosync) return false;

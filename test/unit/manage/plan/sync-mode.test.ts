@@ -196,6 +196,19 @@ describe('a standby is synchronous no longer', () => {
     expect(published(alpha({ sync: beta, rows: rows(0x101n), names: '1 ("beta")', config }))).toEqual([]);
   });
 
+  test('in strict mode a standby that lags too far or is catching up is no spare', () => {
+    const config = leadConfig({ synchronousMode: true, synchronousModeStrict: true, maximumLagOnSyncnodeBytes: 0x100 });
+    const lacksSpare = (gamma: object, over = {}): boolean => {
+      const rows = [{ replayLsn: 0x5000n }, { applicationName: 'gamma', replayLsn: 0x5000n, ...gamma }];
+      const { member } = plan(alpha({ sync: beta, rows, names: '1 ("beta")', config, ...over }));
+      return member.extras?.hasNoSpareStandby === true;
+    };
+    expect(lacksSpare({})).toBe(false);
+    expect(lacksSpare({ replayLsn: 0x4e00n })).toBe(true);
+    expect(lacksSpare({ state: 'catchup' })).toBe(true);
+    expect(lacksSpare({ state: 'catchup' }, { config: leadConfig({ synchronousMode: true }) })).toBe(false);
+  });
+
   test('in strict mode commits then wait for a name that nobody can have', () => {
     const strict = leadConfig({ synchronousMode: true, synchronousModeStrict: true });
     // Not `*`, by which any WAL receiver confirms.

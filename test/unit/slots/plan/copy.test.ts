@@ -194,6 +194,11 @@ describe('while the other standby has been missing for long', () => {
     };
     const withGamma = (over: Partial<Member>, upstream = 'alpha'): View =>
       withMember(strict(), 'gamma', { replicationState: 'streaming', ...over }, { upstream });
+    const onlyEligible = (standbys: string[]): View => {
+      const view = withMember(withGamma({}), 'alpha', {}, { hasNoSpareStandby: true });
+      const keys = { ...view.consul.keys!, sync: aKey({ leader: 'alpha', standbys }) };
+      return { ...view, consul: { ...view.consul, keys } };
+    };
     const withOwnTag = (view: View, tag: string): View =>
       withMember(view, 'beta', { tags: { ...aMember('beta').tags, [tag]: true } });
     const pauses = (view: View): boolean | null => wouldPauseCommits(view, view.local.look!);
@@ -224,6 +229,8 @@ describe('while the other standby has been missing for long', () => {
       ['in strict mode', strict()],
       ['in strict mode beside a nosync member', withGamma({ tags: { ...aMember('gamma').tags, nosync: true } })],
       ['in strict mode beside a member without a stream', withGamma({ replicationState: null })],
+      ['in strict mode beside a member that the leader would not choose', onlyEligible(['beta'])],
+      ['in strict mode before any standby is listed', onlyEligible([])],
       ['in strict mode beside a stopped member', withGamma({ state: 'stopped' })],
       ['in strict mode beside its own cascaded standby', withGamma({}, 'beta')],
     ])('commits would wait for a standby %s', ([, view]) => {
@@ -235,6 +242,7 @@ describe('while the other standby has been missing for long', () => {
       ['the primary has a spare standby', withCommitRole('sync', {}, [])],
       ['it never streams', withOwnTag(alone('sync'), 'nostream')],
       ['strict mode can choose another', withGamma({})],
+      ['strict mode has chosen the only other', onlyEligible(['gamma'])],
       ['strict mode never chooses it', withOwnTag(strict(), 'nosync')],
       ['it is in a standby cluster', strict({ standbyCluster: { host: 'far', followSlots: true } })],
       ['the operator allows restarts', alone('sync', { config: aConfig({}, { restart: 'allow' }) })],
