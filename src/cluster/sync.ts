@@ -51,6 +51,11 @@ export function leaderReportsStandbys(keys: ClusterKeys): boolean {
   return leader?.state === 'running' && leader.extras?.isUnpolled !== true;
 }
 
+/** Whether the leader reports that no standby could replace one that its commits wait for. */
+export function leaderHasNoSpare(keys: ClusterKeys): boolean {
+  return keys.members.get(leaderName(keys) ?? '')?.value?.extras?.hasNoSpareStandby === true;
+}
+
 /** Undefined = the standby has not caught up, does not stream from the primary, or slotkeeper maintains the list. */
 export function roleOnPrimary(keys: ClusterKeys, name: string): CommitRole | undefined {
   const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;

@@ -5,7 +5,13 @@
 // restart while the others are away, unless the operator has set `restart: allow`.
 
 import { missingMembersIn } from '../../cluster/roster.ts';
-import { isListedByHand, isSyncStandby, leaderReportsStandbys, roleOnPrimary } from '../../cluster/sync.ts';
+import {
+  isListedByHand,
+  isSyncStandby,
+  leaderHasNoSpare,
+  leaderReportsStandbys,
+  roleOnPrimary,
+} from '../../cluster/sync.ts';
 import { type ClusterKeys, type Key, leaderName, type Member, noKeys } from '../../domain/cluster.ts';
 import type { DynamicConfig } from '../../domain/config.ts';
 import type { Reason } from '../../domain/reason.ts';
@@ -37,8 +43,11 @@ function mayHoldUpCommits(keys: ClusterKeys, { lead }: DynamicConfig, name: stri
 function withoutOtherStream(keys: ClusterKeys, others: readonly NamedKey[], hasRoles: boolean): Reason | null {
   const isBack = ([name, { value }]: NamedKey): boolean => {
     if (value?.tags.nostream === true) return true;
-    const isReported = hasRoles && value?.extras?.upstream === leaderName(keys);
-    return isReported ? roleOnPrimary(keys, name) !== undefined : value?.replicationState === 'streaming';
+    const isDirect = value?.extras?.upstream === leaderName(keys);
+    if (isDirect && hasRoles) return roleOnPrimary(keys, name) !== undefined;
+    // A leader in strict mode reports only whether it could choose another standby. It never chooses one with `nosync`.
+    if (isDirect && value?.tags.nosync === false && leaderHasNoSpare(keys)) return false;
+    return value?.replicationState === 'streaming';
   };
   if (others.filter(isRunningReplica).some(isBack)) return null;
   const stateOf = (other: NamedKey): string =>

@@ -3,7 +3,7 @@
 // A restarted standby streams again only after it has replayed all its WAL since the last restartpoint. On a busy cluster that takes
 // minutes. If no other standby can confirm commits meanwhile, such a restart needs an explicit `restart: allow`.
 
-import { leaderReportsStandbys, roleOnPrimary, standbysUnder } from '../../cluster/sync.ts';
+import { leaderHasNoSpare, leaderReportsStandbys, roleOnPrimary, standbysUnder } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { mandateOf } from '../../turn/mandate.ts';
@@ -20,11 +20,10 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   const { keys } = view.consul;
   if (config?.failoverSlots.restart !== null || keys === null || !replaysLong(look)) return false;
   if (!leaderReportsStandbys(keys)) return null;
-  const leaderKey = keys.members.get(leaderName(keys) ?? '')?.value;
   const { name } = view.self;
   const tags = keys.members.get(name)?.value?.tags;
   if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
-  const hasNoSpare = leaderKey?.extras?.hasNoSpareStandby === true;
+  const hasNoSpare = leaderHasNoSpare(keys);
   const { synchronousMode, synchronousModeStrict } = config.lead;
   const isStrict = mandateOf(view.self).runsServer && synchronousMode && synchronousModeStrict;
   // A standby has no role during a break of its stream, although commits wait for it.

@@ -2,7 +2,9 @@ import { describe, expect, test } from 'vitest';
 import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
+import { withoutOtherReplica } from '../../../../src/slots/plan/other-replica.ts';
 import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
+import { configOf } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
   aConfig,
@@ -212,6 +214,17 @@ describe('while the other standby has been missing for long', () => {
       const view = alone('sync');
       const look = { ...view.local.look!, settings: { ...view.local.look!.settings, delaysReplay: true as const } };
       expect(holdOf({ ...view, local: { ...view.local, look } }, 'copy of orders')).toContain('commits would wait');
+    });
+
+    test('in strict mode even a short restart waits until the leader could choose the other standby', () => {
+      const waits = (view: View): boolean => withoutOtherReplica(view, configOf(view)!) !== null;
+      const behind = replaying(onlyEligible(['beta']), 1n);
+      expect(holdOf(behind, 'copy of orders')).toBe('no other replica is in service now: gamma is behind');
+      const caughtUp = withGamma({});
+      const keys = { ...caughtUp.consul.keys!, sync: behind.consul.keys!.sync };
+      expect(waits({ ...caughtUp, consul: { ...caughtUp.consul, keys } })).toBe(false);
+      expect(waits(withMember(behind, 'gamma', { tags: { ...aMember('gamma').tags, nosync: true } }))).toBe(false);
+      expect(waits(withMember(behind, 'gamma', {}, { upstream: 'beta' }))).toBe(false);
     });
 
     test.for<[string, View]>([
