@@ -115,7 +115,7 @@ describe.each(await postgresUnderTest())('rewrite mappings on PostgreSQL $versio
     await primary.query('vacuum full pg_class');
     await rm(segmentOf(primary, start + BigInt(segmentBytes)));
     const lackingFor = await rebuild([start, later]);
-    expect(lackingFor(start)).toMatch(/the WAL at 0\/\w+ is missing or invalid/);
+    expect(lackingFor(start)?.message).toMatch(/the WAL at 0\/\w+ is missing or invalid/);
     expect(lackingFor(later)).toBeNull();
   });
 });

@@ -71,9 +71,8 @@ export async function restoredWal(
       }
       await syncDirectory(directory.wal);
       if (from >= rebuiltFrom) return null;
-      const why = (await rebuildMappings(directory, { starts: [from], until: rebuiltFrom, segmentBytes }, signal))(
-        from,
-      );
+      const lackingFor = await rebuildMappings(directory, { starts: [from], until: rebuiltFrom, segmentBytes }, signal);
+      const why = lackingFor(from)?.message ?? null;
       if (why === null) rebuiltFrom = from;
       return why;
     },

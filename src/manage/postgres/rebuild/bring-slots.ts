@@ -104,7 +104,7 @@ export async function bringSlots(work: ManagedContext, request: FirstSlots, sign
       .filter((slot) => !slots.includes(slot))
       .map(({ name, state }) => ({
         name,
-        why: lackingFor(state.restartLsn) ?? 'it starts after the end of this clone',
+        why: lackingFor(state.restartLsn)?.message ?? 'it starts after the end of this clone',
       }));
     return {
       copied: slots.map(({ name, state, snapshotFile }) => ({

@@ -69,8 +69,8 @@ export async function placeMappings(
     await writeMappings(directory.mappings, shared, await ownershipOf(directory), limit);
     const from = replayedLsn ?? 0n;
     const rest = { starts: [from], until: (await redoPointIn(directory)).lsn, segmentBytes: walSegmentBytes };
-    const why = (await rebuildMappings(directory, rest, limit))(from);
-    return why === null ? { kind: 'complete' } : { kind: 'unreadable', why };
+    const lacking = (await rebuildMappings(directory, rest, limit))(from);
+    return lacking === null ? { kind: 'complete' } : { kind: 'unreadable', why: lacking.message };
   } catch (error) {
     if (error !== limit.reason) throw error;
     return { kind: 'unfinished' };

@@ -65,8 +65,8 @@ export async function prepareCopy(
   );
   const slots = checked.accepted.filter(({ state }) => lackingFor(state.restartLsn) === null);
   const unreadable = checked.accepted.flatMap(({ name, state }) => {
-    const why = lackingFor(state.restartLsn);
-    return why === null ? [] : [{ name, why }];
+    const lacking = lackingFor(state.restartLsn);
+    return lacking === null ? [] : [{ name, why: lacking.message }];
   });
   const wanted = new Set(request.slots.map(({ name }) => name));
   const remove = request.replace.filter((name) => !wanted.has(name) && isIdle(target, name));

@@ -4,6 +4,7 @@ import type { Ledger } from '../../../domain/local.ts';
 import { type Lsn, minLsn } from '../../../domain/lsn.ts';
 import type { ServerLook } from '../../../domain/server.ts';
 import { invalidationOf, type LogicalSlot, type MappingState, type Slot } from '../../../domain/slot.ts';
+import { UnreadableWal } from '../../../postgres/wal/wal-scan.ts';
 import type { MappingChange } from './mapping-files.ts';
 import type { Mappings } from './read-mappings.ts';
 
@@ -31,6 +32,13 @@ type Holder = LogicalSlot & { readonly restartLsn: Lsn };
  */
 type Proof = MappingState | { readonly kind: 'outdated' } | { readonly kind: 'doubted' };
 
+interface Entry {
+  readonly slot: Holder;
+  state: Proof;
+  /** Where the last check could not read the WAL. */
+  unreadableAt?: Lsn | undefined;
+}
+
 /** A look waits this long for the check that it started, so that a new slot is usually ready at once. */
 const awaitedMs = 250;
 /** A failed check is repeated after this time, or after ten times its duration. */
@@ -42,11 +50,9 @@ const retryMs = 5_000;
  */
 export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }: MappingAccess): MappingCheck {
   const closing = new AbortController();
-  let known = new Map<string, { readonly slot: Holder; state: Proof }>();
+  let known = new Map<string, Entry>();
   let running: Promise<void> | null = null;
   let retryAtMs = -Infinity;
-  /** The end of the WAL that the last check had to read. */
-  let checkedUntil: Lsn = 0n;
 
   const unproved = () => [...known.values()].filter(({ state }) => state !== complete);
 
@@ -59,19 +65,14 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
       entries.map(({ slot }) => startOf(slot)),
       look,
       closing.signal,
-    ).catch(
-      (error: unknown): Mappings['lackingFor'] =>
-        () =>
-          describeError(error),
-    );
+    ).catch((error: unknown) => (): Error => new Error(describeError(error)));
     for (const entry of entries.filter(({ state }) => state !== complete)) {
-      const why = lackingFor(startOf(entry.slot));
-      entry.state =
-        why === null ? complete : entry.state.kind === 'outdated' ? { kind: 'doubted' } : { kind: 'failed', why };
+      const failure = lackingFor(startOf(entry.slot));
+      entry.state = failure === null ? complete : afterFailure(entry.state, failure.message);
+      entry.unreadableAt = failure instanceof UnreadableWal ? failure.lsn : undefined;
     }
     const nowMs = clock.monotonicMs();
     retryAtMs = nowMs + Math.max(retryMs, 10 * (nowMs - startedAtMs));
-    checkedUntil = look.replayedLsn ?? 0n;
   };
 
   const briefly = (work: Promise<void>): Promise<void> =>
@@ -88,15 +89,6 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
     return entry?.slot.identity === slot.identity && entry.slot.restartLsn <= slot.restartLsn ? entry : undefined;
   };
 
-  const isDue = (holders: readonly Holder[]): boolean => {
-    const waiting = holders.filter((slot) => entryOf(slot)?.state !== complete);
-    if (waiting.length === 0) return false;
-    if (clock.monotonicMs() >= retryAtMs) return true;
-    if (waiting.some((slot) => entryOf(slot)?.state.kind === 'checking')) return true;
-    // The slots can overtake a long check, which then misses their former WAL. The pause only keeps the same WAL from being read again.
-    return waiting.every(({ restartLsn }) => restartLsn > checkedUntil);
-  };
-
   return {
     annotate: async (look) => {
       const holders = look.slots.filter(isHolder);
@@ -107,6 +99,9 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
         !isStandby || isProvedBy(ledger, slot) ? complete : { kind: 'checking' };
       known = new Map(holders.map((slot) => [slot.name, entryOf(slot) ?? { slot, state: firstState(slot) }]));
       if (!isStandby || holders.length === 0) return look;
+
+      for (const slot of holders)
+        if (hasPassedFailure(entryOf(slot), slot)) known.set(slot.name, { slot, state: { kind: 'checking' } });
 
       // A check that is running may already have passed the change.
       const change = running === null ? await changeOfFiles() : null;
@@ -124,7 +119,8 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
         const entry = entryOf(slot);
         if (entry !== undefined && keptFrom !== null && slot.restartLsn >= keptFrom) entry.state = complete;
       }
-      if (isDue(holders) && running === null && look.replayedLsn !== null) {
+      const isDue = unproved().some(({ state }) => state.kind === 'checking' || clock.monotonicMs() >= retryAtMs);
+      if (isDue && running === null && look.replayedLsn !== null) {
         running = check(look).finally(() => (running = null));
         await briefly(running);
       }
@@ -140,6 +136,15 @@ export function createMappingCheck({ clock, readLedger, changeOfFiles, rebuild }
 }
 
 const complete: MappingState = { kind: 'complete' };
+
+function afterFailure(proof: Proof, why: string): Proof {
+  return proof.kind === 'outdated' ? { kind: 'doubted' } : { kind: 'failed', why };
+}
+
+/** Unreadable WAL says nothing about a slot that has passed it. A slot can overtake a long check, whose WAL a checkpoint then removes. */
+function hasPassedFailure(entry: Entry | undefined, { restartLsn }: Holder): boolean {
+  return entry?.state.kind === 'failed' && entry.unreadableAt !== undefined && restartLsn > entry.unreadableAt;
+}
 
 function stateOf(proof: Proof): MappingState {
   return proof.kind === 'outdated' || proof.kind === 'doubted' ? complete : proof;

@@ -13,7 +13,7 @@ export interface MappingPart {
 export interface Mappings {
   readonly parts: readonly MappingPart[];
   /** Why the parts are not sufficient for a slot with one of the given restart positions; null = they are. */
-  readonly lackingFor: (restartLsn: Lsn) => string | null;
+  readonly lackingFor: (restartLsn: Lsn) => UnreadableWal | null;
 }
 
 /** `XLOG_HEAP2_REWRITE`. */
@@ -48,7 +48,7 @@ export async function readMappings(
         parts.push(partIn(bytes, lsn));
     } catch (error) {
       if (!(error instanceof UnreadableWal)) throw error;
-      return { parts, lackingFor: (restartLsn) => (restartLsn <= from ? error.message : null) };
+      return { parts, lackingFor: (restartLsn) => (restartLsn <= from ? error : null) };
     }
   }
   return { parts, lackingFor: () => null };

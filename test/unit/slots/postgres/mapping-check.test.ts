@@ -8,6 +8,7 @@ import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { LogicalSlot } from '../../../../src/domain/slot.ts';
 import { dataDirectory } from '../../../../src/postgres/files/data-directory.ts';
 import { decodeLedger, encodeLedger, withPlacedSlots } from '../../../../src/postgres/files/ledger.ts';
+import { UnreadableWal } from '../../../../src/postgres/wal/wal-scan.ts';
 import { createMappingCheck } from '../../../../src/slots/postgres/mappings/mapping-check.ts';
 import { type MappingChange, watchMappingFiles } from '../../../../src/slots/postgres/mappings/mapping-files.ts';
 import { undecodableBecause } from '../../../../src/slots/view/decodable.ts';
@@ -26,7 +27,7 @@ function anAgent(ledger: Ledger = empty) {
     nowMs: 0,
     changes: [] as MappingChange[],
     scans: [] as (readonly Lsn[])[],
-    result: (): Promise<string | null> => Promise.resolve(null),
+    result: (): Promise<UnreadableWal | null> => Promise.resolve(null),
   };
   const check = createMappingCheck({
     clock: { ...systemClock, monotonicMs: () => world.nowMs },
@@ -34,8 +35,8 @@ function anAgent(ledger: Ledger = empty) {
     changeOfFiles: () => Promise.resolve(world.changes.shift() ?? null),
     rebuild: async (starts) => {
       world.scans.push(starts);
-      const why = await world.result();
-      return () => why;
+      const failure = await world.result();
+      return (restartLsn) => (failure !== null && restartLsn <= failure.lsn ? failure : null);
     },
   });
   const see = (...slots: LogicalSlot[]): Promise<ServerLook> => check.annotate(aStandbyLook({ slots }));
@@ -60,7 +61,7 @@ test('a slot is not ready until its WAL has been read, and looks continue meanwh
 });
 
 test.each([
-  ['unreadable WAL', () => Promise.resolve('the WAL is missing')],
+  ['unreadable WAL', () => Promise.resolve(new UnreadableWal(900n))],
   ['a failed write', () => Promise.reject(new Error('permission denied'))],
 ])('after %s it is not ready, and is checked again from its new position', async (_, result) => {
   const { world, see } = anAgent();
@@ -73,22 +74,35 @@ test.each([
   expect(world.scans).toEqual([[100n], [200n]]);
 });
 
-test('a long check that failed is repeated as soon as the slots no longer need any of its WAL', async () => {
+test('a long check that failed is repeated at once for a slot that has passed the unreadable WAL, however far it lags', async () => {
   const { world, check } = anAgent();
-  const reasonsAt = async (replayedLsn: Lsn, a: Lsn, b: Lsn) =>
-    reasonsIn(await check.annotate(aStandbyLook({ replayedLsn, slots: [slot('a', a), slot('b', b)] })));
+  const reasonsAt = async (restartLsn: Lsn) =>
+    reasonsIn(await check.annotate(aStandbyLook({ replayedLsn: 9_000n, slots: [slot('a', restartLsn)] })));
   world.result = () => {
     world.nowMs += 40_000;
-    return Promise.resolve('the WAL is missing');
+    return Promise.resolve(new UnreadableWal(300n));
   };
-  expect(await reasonsAt(500n, 100n, 200n)).toEqual(['mappings_missing', 'mappings_missing']);
-  world.result = () => Promise.resolve(null);
+  expect(await reasonsAt(100n)).toEqual(['mappings_missing']);
+  const { promise, resolve } = Promise.withResolvers<null>();
+  world.result = () => promise;
   world.nowMs += 5_000;
-  expect(await reasonsAt(800n, 400n, 600n)).toEqual(['mappings_missing', 'mappings_missing']);
-  expect(await reasonsAt(900n, 550n, 600n)).toEqual([null, null]);
+  expect(await reasonsAt(300n)).toEqual(['mappings_missing']);
+  expect(await reasonsAt(400n)).toEqual(['mappings_unchecked']);
+  resolve(null);
+  await check.close();
+  expect(await reasonsAt(400n)).toEqual([null]);
+  expect(world.scans).toEqual([[100n], [400n]]);
+});
+
+test('a slot that still needs the unreadable WAL does not delay one that has passed it, and is not read in a loop', async () => {
+  const { world, see } = anAgent();
+  world.result = () => Promise.resolve(new UnreadableWal(300n));
+  expect(reasonsIn(await see(slot('a', 100n), slot('b', 200n)))).toEqual(['mappings_missing', 'mappings_missing']);
+  expect(reasonsIn(await see(slot('a', 100n), slot('b', 400n)))).toEqual(['mappings_missing', null]);
+  expect(reasonsIn(await see(slot('a', 200n), slot('b', 500n)))).toEqual(['mappings_missing', null]);
   expect(world.scans).toEqual([
     [100n, 200n],
-    [550n, 600n],
+    [100n, 400n],
   ]);
 });
 
@@ -130,7 +144,7 @@ test('a proved slot covers later slots only, and only while it is valid', async 
 test('after any other change of the files, a proof holds until its check has failed twice', async () => {
   const { world, see } = anAgent(ledgerAfterLook(empty, await anAgent().see(slot('a', 100n)), nothingKnown)!);
   world.changes = [{ harmed: null }];
-  world.result = () => Promise.resolve('the WAL is missing');
+  world.result = () => Promise.resolve(new UnreadableWal(900n));
   expect(reasonsIn(await see(slot('a', 200n)))).toEqual([null]);
   world.nowMs = 5_000;
   expect(reasonsIn(await see(slot('a', 250n)))).toEqual(['mappings_missing']);
