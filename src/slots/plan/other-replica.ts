@@ -46,7 +46,7 @@ function withoutOtherStream(keys: ClusterKeys, others: readonly NamedKey[], hasR
     const isDirect = value?.extras?.upstream === leaderName(keys);
     if (isDirect && hasRoles) return roleOnPrimary(keys, name) !== undefined;
     // A leader in strict mode reports only whether it could choose another standby. It never chooses one with `nosync`.
-    if (isDirect && value?.tags.nosync === false && leaderHasNoSpare(keys)) return false;
+    if (isDirect && !value.tags.nosync && leaderHasNoSpare(keys)) return false;
     return value?.replicationState === 'streaming';
   };
   if (others.filter(isRunningReplica).some(isBack)) return null;
