@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { lstatSync } from 'node:fs';
 
 /** A commit on which `npm run check` has passed. */
-const checked = 'f205c969';
+const checked = '9518de9d';
 
 const rules = ['eslint.config.js', 'tsconfig.json', '.prettierrc.json', 'package-lock.json'];
 
