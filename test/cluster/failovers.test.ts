@@ -113,6 +113,25 @@ describe.each(clusterVariants())('three failovers, PostgreSQL %i, %s', { timeout
     );
   }
 
+  /** A former cascade hands its copies over to PostgreSQL after 30 s, and lacks them for a moment then. */
+  async function untilHandedOver(slots: readonly string[], standby: string, primary: string): Promise<void> {
+    await eventually(
+      async () => {
+        const synced = await serverOf(standby).query<{ name: string }>(
+          'select slot_name as name from pg_replication_slots where synced and not temporary',
+        );
+        const waiting = slots.filter((slot) => !synced.some(({ name }) => name === slot));
+        for (const slot of waiting) if (slot !== 'orders') await take(slot, primary);
+        return waiting.length === 0;
+      },
+      {
+        what: `PostgreSQL to synchronize ${slots.join(', ')} to ${standby}`,
+        timeoutMs: 2 * timeoutMs,
+        intervalMs: 500,
+      },
+    );
+  }
+
   /** A slot made just now, ready on all of these; `since`: every row with a higher number is for it. */
   async function makeLate(name: string, primary: string, standbys: readonly string[]): Promise<{ since: number }> {
     if (method === 'file_copy') {
@@ -262,6 +281,7 @@ describe.each(clusterVariants())('three failovers, PostgreSQL %i, %s', { timeout
   });
 
   test('A is killed again: the consumer goes on from the slot on C, the former cascade', async ({ task }) => {
+    if (method === 'native') await untilHandedOver(['orders', 'idle'], 'gamma', 'alpha');
     await serverOf('beta').follow(serverOf('gamma'));
     await untilUsable(['orders', 'idle'], ['beta', 'gamma'], 'alpha');
     await replicateTo('alpha', 'gamma');

@@ -275,3 +275,37 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
     await untilProblem(cluster().member('alpha'), 'native_stuck', /orders/);
   });
 });
+
+describe.each(postgresMajorsSince(nativeSince))('a cascade with method native, PostgreSQL %i', (major) => {
+  const cluster = useCluster({ members: cascade, major });
+  const serverOf = (name: string) => cluster().member(name).server;
+  const flagsOn = (name: string) =>
+    serverOf(name).query<{ failover: boolean; synced: boolean }>(
+      `select failover, synced from pg_replication_slots where slot_name = 'orders'`,
+    );
+
+  test('its copy of the template survives a promotion, and gets the failover flag', async () => {
+    const slots = { orders: { type: 'logical', database: 'postgres', plugin: 'test_decoding' } };
+    await serverOf('alpha').query('create table orders (id int primary key)');
+    await cluster().configure({
+      loop_wait: 2,
+      slots: { ...slots, ...memberSlots(cluster()) },
+      failover_slots: { method: 'native', move_idle_slots: true },
+    });
+    await cluster().startAgents();
+    await untilReady(cluster(), ['orders'], ['beta', 'gamma'], 'alpha');
+    expect(await flagsOn('gamma')).toEqual([{ failover: false, synced: false }]);
+    await serverOf('alpha').query('insert into orders values (1)');
+    await serverOf('gamma').untilReplayed(serverOf('alpha'));
+
+    await serverOf('alpha').stop();
+    await serverOf('beta').stop();
+    await serverOf('gamma').promote();
+    await untilLeads(cluster(), 'gamma');
+    await eventually(async () => (await flagsOn('gamma'))[0]?.failover, { what: 'the flag on gamma', timeoutMs });
+    const rows = await serverOf('gamma').query(
+      `select data from pg_logical_slot_peek_changes('orders', null, null) where data like 'table %'`,
+    );
+    expect(rows).toEqual([{ data: 'table public.orders: INSERT: id[integer]:1' }]);
+  });
+});
