@@ -128,8 +128,7 @@ export const slotReasons = {
   not_here: ({ cause }: { readonly cause: Cause | null }, say: Say) =>
     `not on this standby yet${cause === null ? '' : `: ${say(cause)}`}`,
   restart_not_allowed: () => 'copying it requires a restart, which failover_slots.restart does not allow',
-  commits_would_wait: () =>
-    'copying it requires a restart of this synchronous standby, during which commits would wait',
+  commits_would_wait: () => 'copying it requires a restart of this standby, during which commits may wait',
   copy_failed: ({ message }: { readonly message: string }) => message,
 
   plugin_not_listed: ({ plugin }: { readonly plugin: string }) =>

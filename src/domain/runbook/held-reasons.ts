@@ -170,7 +170,7 @@ export const heldReasonEntries: Readonly<Record<Exclude<keyof typeof heldReasons
   },
   no_other_replica: {
     means:
-      'This is the only standby in service. Its restart waits up to a minute for another one, and without a limit if commits wait for this standby.',
+      'This is the only standby in service. Its restart waits up to a minute for another one, and without a limit for one that could confirm commits in its place.',
     toDo: 'Start the other standbys, and forget the members that are gone for good.',
     details: [
       'With `failover_slots.restart: allow` the wait always ends after a minute. Commits then stop during the restart.',

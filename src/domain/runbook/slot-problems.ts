@@ -224,8 +224,13 @@ export const slotProblems = {
   restart_stops_commits: {
     means:
       'Some slots need a restart of a synchronous standby that no other can replace. Commits would wait until it has replayed its WAL since the last restartpoint.',
-    byItself: 'The copy is made as soon as that is at most 64 MB, or another standby can confirm commits.',
+    byItself:
+      'The copy is made as soon as another standby can confirm commits. If there is none to wait for, it is made when that WAL is at most 64 MB.',
     cases: {
+      away: [
+        'If the message names another standby',
+        hint`start that standby, let it catch up, or forget it if it is gone for good. If commits may stop during the restart, ${step.allowRestart(false)}`,
+      ],
       replay: [
         'If replay is not delayed',
         ({ member }) =>
@@ -236,7 +241,7 @@ export const slotProblems = {
         'remove recovery_min_apply_delay on this standby until it has the slots, or make another standby synchronous',
       ],
     },
-    inShort: 'shorten the restart of that standby, as `slotkeeper explain restart_stops_commits` describes',
+    inShort: 'let that standby restart, as `slotkeeper explain restart_stops_commits` describes',
     over: slotsSayReady,
     details: ['`failover_slots.restart: allow` ends this check for all later slots too, until you remove the setting.'],
   },

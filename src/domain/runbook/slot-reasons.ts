@@ -241,8 +241,9 @@ export const slotReasonEntries: Readonly<Record<Exclude<keyof typeof slotReasons
     toDo: hint`${example.allowRestart()}. The standbys restart one at a time.`,
   },
   commits_would_wait: {
-    means: 'Copying the slot requires a restart of this standby, during which commits would wait for a long time.',
-    toDo: 'See the problem `restart_stops_commits`.',
+    means: 'Copying the slot requires a restart of this standby, during which commits may wait.',
+    byItself: 'It ends when another standby can confirm commits, and the leader reports that.',
+    toDo: 'If it lasts, see the problem `restart_stops_commits`.',
   },
   copy_failed: {
     means: 'The slot could not be copied to this standby. The message says why.',

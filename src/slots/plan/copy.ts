@@ -127,7 +127,7 @@ function obstacleOf(view: View, look: ServerLook): Reason | null {
   if (look.settings.primarySlotName === '') return { code: 'no_primary_slot_name' };
   if (!look.settings.hotStandbyFeedback) return { code: 'feedback_not_on' };
   if (look.replayPaused) return { code: 'replay_paused' };
-  const others = withoutOtherReplica(view, config);
+  const others = withoutOtherReplica(view);
   if (others !== null) return others;
   if (wouldPauseCommits(view, look) !== false) return { code: 'commits_would_wait' };
   const primary =

@@ -7,8 +7,9 @@ import { majorOf } from '../../domain/version.ts';
 import { configOf, findSlot, type FollowedSlot } from '../../turn/select.ts';
 import { siteOf } from '../../turn/site.ts';
 import type { View } from '../../turn/view.ts';
+import { awaitedStandbys } from '../view/awaited-standbys.ts';
 import { consumersOwnSlots } from '../view/cluster-slots.ts';
-import { wouldPauseCommits } from '../view/commit-pause.ts';
+import { waitsForCommits } from '../view/commit-pause.ts';
 import { needsReplacement } from '../view/copy-state.ts';
 import { excludedBecause } from '../view/exclusion.ts';
 import { mayRestartFor, methodOf, templatesSince, whyNoRestart } from '../view/method.ts';
@@ -16,6 +17,7 @@ import { isStalled, mayNeedRepair } from '../view/stalled.ts';
 import { templateFor } from '../view/templates.ts';
 import { needsNewFeedback } from './feedback.ts';
 import { stuckNativeSlots } from './native-copies.ts';
+import { hasWaitedForReplica } from './other-replica.ts';
 
 /** What an operator is told about an agent that cannot restart its server. */
 export const withoutRestarts = {
@@ -27,7 +29,7 @@ export const withoutRestarts = {
 export function restartProblems(view: View, look: ServerLook, followed: readonly FollowedSlot[]): readonly Problem[] {
   const isAllowed = mayRestartFor(view, look);
   const impossible = whyNoRestart(look);
-  const pausesCommits = isAllowed && wouldPauseCommits(view, look) === true;
+  const pausesCommits = isAllowed && waitsForCommits(view, look) && !expectsOtherStandby(view);
   if (isAllowed && impossible === null && !pausesCommits) return [];
   const mayHaveCopies = excludedBecause(view) === null;
   const native = new Set(mayHaveCopies ? stuckNativeSlots(view, look) : []);
@@ -88,14 +90,23 @@ function forbiddenProblem(view: View, look: ServerLook, slots: readonly Followed
   };
 }
 
+/** Standbys restart for their copies in turn, and each then needs a moment to catch up. Waiting for that is routine. */
+function expectsOtherStandby(view: View): boolean {
+  const turn = view.consul.keys?.restartTurn;
+  if (turn?.session != null && turn.value !== view.self.name) return true;
+  return awaitedStandbys(view).size > 0 && !hasWaitedForReplica(view);
+}
+
 function pauseProblem(view: View, { settings }: ServerLook, slots: readonly FollowedSlot[]): Problem {
   const names = namesOf(slots);
-  const { replay, delay } = hints.restart_stops_commits;
+  const { away, replay, delay } = hints.restart_stops_commits;
+  const problem = { code: 'restart_stops_commits', subject: names, severity: 'warning' } as const;
+  const stops = 'slots need a restart of this standby, which would stop commits';
+  const awaited = [...awaitedStandbys(view)].map(([name, state]) => `${name} is ${state}`);
+  if (awaited.length > 0) return { ...problem, what: `${stops} while ${awaited.join(', ')}: ${names}`, fix: away };
   return {
-    code: 'restart_stops_commits',
-    subject: names,
-    severity: 'warning',
-    what: `slots need a restart of this standby, which would stop commits until it has replayed its WAL: ${names}`,
+    ...problem,
+    what: `${stops} until it has replayed its WAL: ${names}`,
     fix: settings.delaysReplay === true ? delay : replay(siteOf(view)),
   };
 }

@@ -9,10 +9,18 @@ import type { ServerLook } from '../../domain/server.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, ownUpstream } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
+import { awaitedStandbys } from './awaited-standbys.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 
 /** About as much as a server replays in a second. */
 const shortReplayBytes = 64n * 1_024n * 1_024n;
+
+/** Whether a file copy is known to wait for the sake of commits, because of its replay or for another standby. */
+export function waitsForCommits(view: View, look: ServerLook): boolean {
+  const { keys } = view.consul;
+  if (keys === null || !leaderReportsStandbys(keys)) return false;
+  return awaitedStandbys(view).size > 0 || wouldPauseCommits(view, look) === true;
+}
 
 /** Null = unknown, because the leader does not report its standbys now. */
 export function wouldPauseCommits(view: View, look: ServerLook): boolean | null {

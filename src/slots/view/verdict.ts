@@ -31,7 +31,7 @@ import {
 } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { isConsumersOwn } from './cluster-slots.ts';
-import { wouldPauseCommits } from './commit-pause.ts';
+import { waitsForCommits } from './commit-pause.ts';
 import { lossOf } from './decodable.ts';
 import { unprovenBecause, withEvidence } from './evidence.ts';
 import { excludedBecause } from './exclusion.ts';
@@ -279,7 +279,7 @@ function missingBecause(view: View, look: ServerLook, followed: FollowedSlot): R
     const answer = templateFor(look, followed);
     if (answer.kind === 'making') return answer.why;
     if (answer.kind === 'newer') {
-      const mayRestart = mayRestartFor(view, look) && wouldPauseCommits(view, look) !== true;
+      const mayRestart = mayRestartFor(view, look) && !waitsForCommits(view, look);
       const permission = mayRestart ? 'allowed' : 'not_allowed';
       const error = skipped ?? (mayRestart ? copyError : null);
       const fileCopy = error === null ? permission : { failed: error };
@@ -289,7 +289,7 @@ function missingBecause(view: View, look: ServerLook, followed: FollowedSlot): R
   }
   if (skipped !== null) return failed(skipped);
   if (!mayRestartFor(view, look)) return { code: 'restart_not_allowed' };
-  return wouldPauseCommits(view, look) === true ? { code: 'commits_would_wait' } : failed(copyError);
+  return waitsForCommits(view, look) ? { code: 'commits_would_wait' } : failed(copyError);
 }
 
 function failed(message: string | null): Reason | null {

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { problemsOf } from '../../../../src/agent/plan/problems.ts';
 import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
+import { hints } from '../../../../src/domain/runbook/problems.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
 import { withoutOtherReplica } from '../../../../src/slots/plan/other-replica.ts';
 import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
-import { configOf } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import {
   aConfig,
@@ -162,6 +163,45 @@ describe('while the other standby has been missing for long', () => {
     expect(kindsOf(withMember(back, 'gamma', {}, { upstream: 'beta' }))).toContain('copy_slots');
   });
 
+  test.for<[string, Partial<Member>, string, CommitRole?]>([
+    ['cascades', {}, 'gamma'],
+    ['never streams', { tags: { ...aMember('delta').tags, nostream: true } }, 'alpha'],
+    ['is not in the list', {}, 'alpha', 'async'],
+  ])('a further standby does not end the wait if it %s', ([, over, upstream, role]) => {
+    const commitRoles = new Map<string, CommitRole>([['beta', 'sync']]);
+    if (role !== undefined) commitRoles.set('delta', role);
+    const listed = withMember(withCommitRole('sync'), 'alpha', {}, { commitRoles });
+    const view = withMember(listed, 'delta', { replicationState: 'streaming', ...over }, { upstream });
+    expect(holdOf(view, 'copy of orders')).toBe('no other replica is in service now: gamma is missing');
+  });
+
+  test('a quorum without a spare waits for its missing standby, although another one is back', () => {
+    const commitRoles = new Map<string, CommitRole>([
+      ['beta', 'quorum'],
+      ['delta', 'quorum'],
+    ]);
+    const spare = withMember(withCommitRole('quorum'), 'alpha', {}, { commitRoles });
+    const back = withMember(spare, 'delta', {}, { upstream: 'alpha' });
+    expect(kindsOf(back)).toContain('copy_slots');
+    const noSpare = withMember(back, 'alpha', {}, { hasNoSpareStandby: true });
+    expect(holdOf(noSpare, 'copy of orders')).toContain('gamma is missing');
+  });
+
+  const pauseProblem = (view: View) => problemsOf(view).find(({ code }) => code === 'restart_stops_commits');
+
+  test('a wait that lasts is reported with the standby and the way out', () => {
+    const problem = pauseProblem(withCommitRole('sync'));
+    expect(problem?.what).toContain('would stop commits while gamma is missing: orders');
+    expect(problem?.fix).toEqual(hints.restart_stops_commits.away);
+  });
+
+  test('the wait is not reported in its first minute, nor while another standby restarts for its copy', () => {
+    const view = withCommitRole('sync');
+    expect(pauseProblem({ ...view, ...longMissing })).toBeUndefined();
+    const keys = { ...view.consul.keys!, restartTurn: aKey('gamma', { session: sessionOf('gamma') }) };
+    expect(pauseProblem({ ...view, consul: { ...view.consul, keys } })).toBeUndefined();
+  });
+
   test("a standby waits while the leader's poll fails, because commits may wait for it", () => {
     const view = withMember(withCommitRole('async'), 'alpha', { state: 'unknown' });
     expect(holdOf(view, 'copy of orders')).toContain('gamma is missing');
@@ -206,18 +246,18 @@ describe('while the other standby has been missing for long', () => {
     const pauses = (view: View): boolean | null => wouldPauseCommits(view, view.local.look!);
 
     test('the only synchronous standby is not restarted while it would replay much WAL', () => {
-      expect(holdOf(replaying(alone('sync'), 65n), 'copy of orders')).toContain('commits would wait');
+      expect(holdOf(replaying(alone('sync'), 65n), 'copy of orders')).toContain('commits may wait');
       expect(kindsOf(replaying(alone('sync'), 64n))).toContain('copy_slots');
     });
 
     test('nor while its replay is delayed', () => {
       const view = alone('sync');
       const look = { ...view.local.look!, settings: { ...view.local.look!.settings, delaysReplay: true as const } };
-      expect(holdOf({ ...view, local: { ...view.local, look } }, 'copy of orders')).toContain('commits would wait');
+      expect(holdOf({ ...view, local: { ...view.local, look } }, 'copy of orders')).toContain('commits may wait');
     });
 
     test('in strict mode even a short restart waits until the leader could choose the other standby', () => {
-      const waits = (view: View): boolean => withoutOtherReplica(view, configOf(view)!) !== null;
+      const waits = (view: View): boolean => withoutOtherReplica(view) !== null;
       const behind = replaying(onlyEligible(['beta']), 1n);
       expect(holdOf(behind, 'copy of orders')).toBe('no other replica is in service now: gamma is behind');
       const caughtUp = withGamma({});
@@ -225,6 +265,10 @@ describe('while the other standby has been missing for long', () => {
       expect(waits({ ...caughtUp, consul: { ...caughtUp.consul, keys } })).toBe(false);
       expect(waits(withMember(behind, 'gamma', { tags: { ...aMember('gamma').tags, nosync: true } }))).toBe(false);
       expect(waits(withMember(behind, 'gamma', {}, { upstream: 'beta' }))).toBe(false);
+      const tags = { ...aMember('delta').tags, nosync: true };
+      expect(waits(withMember(behind, 'delta', { tags, replicationState: 'streaming' }, { upstream: 'alpha' }))).toBe(
+        true,
+      );
     });
 
     test.for<[string, View]>([
