@@ -21,6 +21,7 @@ import type { Leaving, Left } from '../domain/lead.ts';
 import { awaitsSuccessor, successorsAtExit } from '../manage/plan/successors.ts';
 import { owesWriteBack } from '../manage/plan/write-back.ts';
 import { guardOf } from '../manage/view/write-guard.ts';
+import { obstacleAtStop } from '../slots/plan/copy.ts';
 import { owesPromotion } from '../slots/plan/slot-history.ts';
 import { isAdvance } from '../slots/view/advances.ts';
 import { type Observation, partsOf } from '../turn/observation.ts';
@@ -65,7 +66,7 @@ export function agent(settings: AgentSettings, given: AgentPorts, asked$: Observ
     const turns$ = new Subject<Turn>();
     const news$ = new Subject<Turn>();
     const running$ = news$.pipe(takeUntil(stop$));
-    const done$ = perform(running$, settings, ports, guard).pipe(share());
+    const done$ = perform(running$, settings, ports, guard, latest).pipe(share());
     const outcomes$ = done$.pipe(
       mergeMap(partsOf),
       filter((event) => event.kind === 'outcome'),
@@ -107,8 +108,19 @@ function perform(
   { self, keys, service }: AgentSettings,
   { consul, server, managed, peers, clock }: AgentPorts,
   guard: GuardKeeper,
+  latest: () => View,
 ): Observable<Observation> {
-  const executors = createExecutors({ consul, server, managed, peers, keys, member: self.name, service, clock });
+  const executors = createExecutors({
+    consul,
+    server,
+    managed,
+    peers,
+    keys,
+    member: self.name,
+    service,
+    clock,
+    stopObstacle: () => obstacleAtStop(latest()),
+  });
   return lanes(turns$.pipe(map((turn) => turn.plan.actions)), {
     laneOf,
     run: (action, signal) => execute(action, executors, clock, signal, guard.ready),

@@ -122,8 +122,9 @@ export interface LocalServer {
    * The file copy: reads the slots' state files and the snapshots of their restart positions from the primary, stops
    * this server, puts them in place, starts it again. Slots that cannot be read are left out and reported; nothing is
    * stopped when none can. A crash at any point leaves each slot either as it was or complete, and `copyWasInterrupted` true.
+   * `confirmStop` is called right before the stop. If it throws, the copy is undone and the server keeps running.
    */
-  copySlots(request: CopyRequest, signal: AbortSignal): Promise<CopyResult>;
+  copySlots(request: CopyRequest, signal: AbortSignal, confirmStop?: () => Promise<void>): Promise<CopyResult>;
   /**
    * What a primary has saved of the slots of its `last` poll; null = it has not shut down cleanly. Absent = the data directory is
    * not visible.

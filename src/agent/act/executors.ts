@@ -9,6 +9,7 @@ import type { ConsulPort, TxnOperation } from '../../consul/port.ts';
 import { writeBack } from '../../consul/write-back.ts';
 import type { ActionKind, ActionOf, ResultOf, Written } from '../../domain/action.ts';
 import type { Lsn } from '../../domain/lsn.ts';
+import { type Reason, sentenceOf } from '../../domain/reason.ts';
 import { templatePlugin } from '../../domain/template.ts';
 import { askOthers } from '../../manage/act/failsafe.ts';
 import { reportOrThrow } from '../../manage/postgres/conf/settings-error.ts';
@@ -33,6 +34,8 @@ export interface ExecutorDeps {
   readonly member: string;
   readonly service: ServiceConfig;
   readonly clock: Clock;
+  /** Why a prepared file copy may not stop the server now; null = it may. */
+  readonly stopObstacle: () => Reason | null;
 }
 
 /** Consul refused a transaction, so nothing has changed. The lock or an index differs from the view, or the session is gone. */
@@ -56,6 +59,7 @@ export function createExecutors({
   member,
   service,
   clock,
+  stopObstacle,
 }: ExecutorDeps): Executors {
   const transact = async (operations: readonly TxnOperation[], key: string, signal: AbortSignal): Promise<Written> => {
     const result = await consul.transact(operations, signal);
@@ -166,9 +170,15 @@ export function createExecutors({
       return null;
     },
     copy_slots: async ({ session, request }, signal) => {
-      // Checked again right before the copy. If the turn was lost with its session, a second standby could go down.
-      await transact([{ verb: 'check-session', key: keys.restartTurn, session }], keys.restartTurn, signal);
-      return server.copySlots(request, signal);
+      // If the turn was lost with its session, a second standby could go down.
+      const requireTurn = (): Promise<Written> =>
+        transact([{ verb: 'check-session', key: keys.restartTurn, session }], keys.restartTurn, signal);
+      await requireTurn();
+      return server.copySlots(request, signal, async () => {
+        await requireTurn();
+        const obstacle = stopObstacle();
+        if (obstacle !== null) throw new Error(`the server was not stopped: ${sentenceOf(obstacle)}`);
+      });
     },
     start_after_copy: async (_action, signal) => {
       await server.startAfterCopy(signal);

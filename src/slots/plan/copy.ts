@@ -114,6 +114,12 @@ function notYet(view: View, look: ServerLook, slot: FollowedSlot): Reason | null
   return notReplayed(look, slot) ?? (restartLsn === null ? null : retentionObstacle(look, restartLsn));
 }
 
+/** Why a copy that has been prepared may no longer stop the server; null = it may. The preparation can take minutes. */
+export function obstacleAtStop(view: View): Reason | null {
+  const { look } = view.local;
+  return look === null ? { code: 'not_looked_at' } : obstacleOf(view, look);
+}
+
 /** Why no copy can be made now; null = it can. */
 function obstacleOf(view: View, look: ServerLook): Reason | null {
   const config = configOf(view);

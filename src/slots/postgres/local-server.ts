@@ -327,7 +327,7 @@ export function createLocalServer(
         pool.admit('short', () => replicationConnection(signal, database), signal),
     }),
     ...settingActions(ask, (signal) => open({}, signal)),
-    copySlots: (request, signal) => fileCopy.copySlots(request, signal),
+    copySlots: (request, signal, confirmStop) => fileCopy.copySlots(request, signal, confirmStop),
     ...(directory === null ? {} : { positionsAtShutdown: (last) => positionsAtShutdown(directory, last) }),
     copyWasInterrupted: () => fileCopy.copyWasInterrupted(),
     startAfterCopy: (signal) => fileCopy.startAfterCopy(signal),

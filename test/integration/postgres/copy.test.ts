@@ -256,6 +256,17 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     await stranger.stop();
   });
 
+  test('leaves the server running if the stop is not confirmed after the preparation', async () => {
+    const started = await startedAt();
+    const refuse = () => Promise.reject(new Error('commits may wait'));
+    await expect(server.copySlots(request('a'), never, refuse)).rejects.toThrow(/not copied: commits may wait/);
+    expect(await startedAt()).toBe(started);
+    expect(await slotNames()).toEqual([]);
+    expect(await server.copyWasInterrupted()).toBe(false);
+    const { copied } = await server.copySlots(request('a'), never, () => Promise.resolve());
+    expect(copied).toMatchObject([{ name: 'a' }]);
+  });
+
   test('waits until this server has replayed what the slot is at', async () => {
     await standby.query('select pg_wal_replay_pause()');
     await lookUntil(server, (look) => look.replayPaused);

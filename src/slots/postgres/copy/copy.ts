@@ -73,6 +73,8 @@ export interface CopyPlace {
   readonly mappingsWithinMs: number;
   /** Resolves when the server accepts connections, or when it runs but has not accepted them in time; throws when it is down. */
   readonly untilReady: () => Promise<void>;
+  /** Throws if the server may no longer be stopped. */
+  readonly confirmStop?: (() => Promise<void>) | undefined;
 }
 
 /** The slots to put into place. `remove`: slots that are deleted without a replacement. */
@@ -140,6 +142,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
         // After the pins, because they are part of the configuration that the start will read.
         const obstacle = await place.control.obstacle(environment, signal ?? new AbortController().signal);
         if (obstacle !== null) throw new Error(notStoppedBecause(obstacle));
+        await place.confirmStop?.();
         if (!(await isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0)))
           throw new Error('the server is no longer a standby');
         progress.stoppedAtMs = place.clock.monotonicMs();

@@ -83,7 +83,7 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
   };
 
   return {
-    copySlots: (request, signal) =>
+    copySlots: (request, signal, confirmStop) =>
       exclusively('copy slots', async (where) => {
         const unit = await unitOf(where.directory.root);
         if (unit !== null) await untilUnitHasStarted(unit, settings.clock);
@@ -93,7 +93,7 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
         });
         // Without a slot to put in place, the restart is not worth it.
         if (work.slots.length === 0) return { copied: [], skipped, downMs: 0 };
-        const result = await runCopy(where, work, signal);
+        const result = await runCopy({ ...where, confirmStop }, work, signal);
         await access.remember(result.copied);
         await clearStaging(where.directory);
         return { ...result, skipped: [...skipped, ...result.skipped] };

@@ -34,6 +34,7 @@ function leader() {
     keys: simKeys,
     member: 'alpha',
     clock: systemClock,
+    stopObstacle: () => null,
     service: agentSettings('alpha', {}).service,
   };
   const opened: string[] = [];
