@@ -11,6 +11,8 @@ const formats = [
 /** These end one session or one stream, not the server. */
 const ofSession =
   /^(the database system is|terminating |connection to client|could not (connect to|receive data from|start WAL streaming)|(streaming replication receiver|no pg_hba\.conf entry|pg_hba\.conf rejects|sorry, too many|too many connections|remaining connection slots))|authentication failed|^(role|database) ".*" (does not exist|is not)/;
+/** The agent's own first login can be refused for this option. */
+const ofOwnLogin = /parameter "event_triggers"$/;
 const runBegins = /^starting PostgreSQL|^database system is ready to accept/;
 const startupFailed = /^startup process \(PID \d+\) exited/;
 const killed = /\(PID \d+\) was terminated by signal/;
@@ -32,7 +34,8 @@ function messageIn(line: string): Message | null {
   return null;
 }
 
-const isOfSession = ({ severity, text }: Message): boolean => severity === 'FATAL' && ofSession.test(text);
+const isOfSession = ({ severity, text }: Message): boolean =>
+  severity === 'FATAL' && (ofSession.test(text) || ofOwnLogin.test(text));
 
 /**
  * The message that explains why a server has exited, from the end of its log; null = there is none, as after a requested

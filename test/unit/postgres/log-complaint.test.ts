@@ -40,6 +40,8 @@ describe.each(Object.entries(formats))('the reason for an exit in %s', (_, forma
       'role "app" is not permitted to log in',
       'database "shop" is not currently accepting connections',
       'too many connections for role "app"',
+      'unrecognized configuration parameter "event_triggers"',
+      'permission denied to set parameter "event_triggers"',
     ])
       expect(complaint(['FATAL', wrongSize], ...startupExit, ready, ['FATAL', refusal])).toBeNull();
   });
