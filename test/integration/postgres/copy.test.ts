@@ -259,7 +259,9 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
   test('leaves the server running if the stop is not confirmed after the preparation', async () => {
     const started = await startedAt();
     const refuse = () => Promise.reject(new Error('commits may wait'));
-    await expect(server.copySlots(request('a'), never, refuse)).rejects.toThrow(/not copied: commits may wait/);
+    const refused = server.copySlots(request('a'), never, refuse);
+    await expect(refused).rejects.toThrow(/not copied: commits may wait/);
+    await expect(refused).rejects.toBeInstanceOf(CopyNotBegunError);
     expect(await startedAt()).toBe(started);
     expect(await slotNames()).toEqual([]);
     expect(await server.copyWasInterrupted()).toBe(false);

@@ -32,6 +32,7 @@ import { describeError } from '../../../base/errors.ts';
 import type { CopyResult } from '../../../domain/local.ts';
 import { minLsn } from '../../../domain/lsn.ts';
 import { pinSettings, unpinSettings } from '../../../postgres/conf/pinned-settings.ts';
+import { serverError } from '../../../postgres/connection/trouble.ts';
 import type { ServerControl } from '../../../postgres/control/control.ts';
 import { inheritable, type StartEnvironment, startEnvironmentOf } from '../../../postgres/control/start-environment.ts';
 import {
@@ -41,6 +42,7 @@ import {
   reloadPostmaster,
 } from '../../../postgres/files/data-directory.ts';
 import { isStandbyOnDisk, majorOnDisk } from '../../../postgres/files/recovery-signal.ts';
+import { CopyNotBegunError } from '../../../postgres/port.ts';
 import { type FetchedWal, hasWal, type WalOnDisk } from '../../../postgres/wal/copy-wal.ts';
 import { walFileSuffixes } from '../../../postgres/wal/own-wal.ts';
 import type { MappingPart } from '../mappings/read-mappings.ts';
@@ -306,7 +308,8 @@ async function giveUp(place: CopyPlace, progress: Progress, cause: unknown): Pro
   }
   await clearStaging(directory);
   await releasePins(directory);
-  throw new Error(why, { cause });
+  const failure = new Error(why, { cause });
+  throw progress.stoppedAtMs === null ? new CopyNotBegunError(serverError('copy slots', failure)) : failure;
 }
 
 /** Nothing in a data directory is changed while a server runs on it, even if somebody else started that server. */
