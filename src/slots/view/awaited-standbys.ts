@@ -41,6 +41,8 @@ export function isRunningReplica([, { session, value }]: NamedKey): boolean {
 }
 
 function mayHoldUpCommits(keys: ClusterKeys, { lead }: DynamicConfig, name: string): boolean {
+  // A standby that leads has no commits, and its key says `restarting` during its own copy.
+  if (leaderName(keys) === name) return false;
   if (!leaderReportsStandbys(keys)) return true;
   return isListedByHand(keys, name) || (lead.synchronousModeStrict && isSyncStandby(keys, name));
 }
@@ -51,7 +53,9 @@ function mayConfirmCommits(keys: ClusterKeys, { lead }: DynamicConfig, [name, { 
   const upstream = value.extras?.upstream ?? leaderName(keys);
   const isCascade = value.replicationState === 'streaming' && upstream !== leaderName(keys);
   if (isCascade || value.tags.nostream) return false;
-  return lead.synchronousMode ? !value.tags.nosync : roleOnPrimary(keys, name) !== 'async';
+  if (lead.synchronousMode) return !value.tags.nosync;
+  // A potential standby is reported as asynchronous too, but it is a spare.
+  return roleOnPrimary(keys, name) !== 'async' || !leaderHasNoSpare(keys);
 }
 
 /** A standby that streams confirms commits only once it has caught up, which only the leader knows. */

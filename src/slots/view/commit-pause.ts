@@ -27,8 +27,9 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   const config = configOf(view);
   const { keys } = view.consul;
   if (config?.failoverSlots.restart !== null || keys === null || !replaysLong(look)) return false;
-  if (!leaderReportsStandbys(keys)) return null;
   const { name } = view.self;
+  if (leaderName(keys) === name) return false;
+  if (!leaderReportsStandbys(keys)) return null;
   const tags = keys.members.get(name)?.value?.tags;
   if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
   const hasNoSpare = leaderHasNoSpare(keys);

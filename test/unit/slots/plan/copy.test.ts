@@ -4,6 +4,7 @@ import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import { hints } from '../../../../src/domain/runbook/problems.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
+import { obstacleAtStop } from '../../../../src/slots/plan/copy.ts';
 import { withoutOtherReplica } from '../../../../src/slots/plan/other-replica.ts';
 import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
 import type { View } from '../../../../src/turn/view.ts';
@@ -170,9 +171,18 @@ describe('while the other standby has been missing for long', () => {
   ])('a further standby does not end the wait if it %s', ([, over, upstream, role]) => {
     const commitRoles = new Map<string, CommitRole>([['beta', 'sync']]);
     if (role !== undefined) commitRoles.set('delta', role);
-    const listed = withMember(withCommitRole('sync'), 'alpha', {}, { commitRoles });
+    const listed = withMember(withCommitRole('sync'), 'alpha', {}, { commitRoles, hasNoSpareStandby: true });
     const view = withMember(listed, 'delta', { replicationState: 'streaming', ...over }, { upstream });
     expect(holdOf(view, 'copy of orders')).toBe('no other replica is in service now: gamma is missing');
+  });
+
+  test('a potential standby ends the wait, although the leader reports it as asynchronous', () => {
+    const commitRoles = new Map<string, CommitRole>([
+      ['beta', 'sync'],
+      ['delta', 'async'],
+    ]);
+    const spare = withMember(withCommitRole('sync'), 'alpha', {}, { commitRoles });
+    expect(kindsOf(withMember(spare, 'delta', {}, { upstream: 'alpha' }))).toContain('copy_slots');
   });
 
   test('a quorum without a spare waits for its missing standby, although another one is back', () => {
@@ -254,6 +264,12 @@ describe('while the other standby has been missing for long', () => {
       const view = alone('sync');
       const look = { ...view.local.look!, settings: { ...view.local.look!.settings, delaysReplay: true as const } };
       expect(holdOf({ ...view, local: { ...view.local, look } }, 'copy of orders')).toContain('commits may wait');
+    });
+
+    test("a standby cluster's leader does not take its own copy for a leader that reports nothing", () => {
+      const copying = withMember(replaying(withCommitRole('async'), 65n), 'beta', { state: 'restarting' });
+      const keys = { ...copying.consul.keys!, leader: aKey('beta', { session: sessionOf('beta') }) };
+      expect(obstacleAtStop({ ...copying, consul: { ...copying.consul, keys } })).toBeNull();
     });
 
     test('in strict mode even a short restart waits until the leader could choose the other standby', () => {
