@@ -21,7 +21,8 @@ import {
 const rounds = 20;
 
 describe.each(await completePostgres())('on PostgreSQL $major', { timeout: 20 * timeoutMs }, ({ major }) => {
-  const cluster = useCluster({ members: oneStandby, major });
+  // A rewound server needs the WAL from the start of the last common checkpoint, which can lie several WAL skips back.
+  const cluster = useCluster({ members: oneStandby, major, settings: { wal_keep_size: '512MB' } });
   const member = (name: string) => cluster().member(name);
   let application: Application;
   beforeAll(async () => {
