@@ -12,6 +12,7 @@ import { removeTree, replaceFile, writeSynced } from '../../../postgres/files/du
 import { privateOwnership } from '../../../postgres/files/server-user.ts';
 import type { OldServer } from '../../../postgres/sql/upgrade-facts.ts';
 import { quiet, quietAndNew } from './new-cluster.ts';
+import { loggedErrors } from './upgrade-log.ts';
 
 export interface PgUpgrade {
   readonly server: OldServer;
@@ -69,7 +70,7 @@ export async function runPgUpgrade(
     const command = ['-c', 'cd "$0" && exec "$@"', folder, join(binDir, 'pg_upgrade'), ...args];
     const program = { file: '/bin/sh', args: command, user, environment, pidFile: target.place.program };
     await runProgram(program, settings.clock, signal).catch(async (error: unknown) => {
-      throw await explained(error, target);
+      throw await explained(error, target, folder);
     });
     return await keepScript(target, join(folder, extensionScript));
   } finally {
@@ -109,12 +110,13 @@ async function keepScript(target: ManagedContext, path: string): Promise<string 
 }
 
 /** Adds the details that pg_upgrade has written to files, because their folder is deleted with the new cluster. */
-async function explained(error: unknown, { place }: ManagedContext): Promise<unknown> {
+async function explained(error: unknown, { place }: ManagedContext, folder: string): Promise<unknown> {
   if (!(error instanceof ProgramError)) return error;
   const output = join(place.directory.root, 'pg_upgrade_output.d');
   const names = await readdir(output, { recursive: true }).catch(() => []);
   const lists = names.filter((name) => name.endsWith('.txt')).sort();
   const texts = await Promise.all(lists.map((name) => readFile(join(output, name), 'utf8').catch(() => '')));
   const fatal = error.said.split('\n').filter((line) => !/ ok$|^-*$/.test(line.trim()));
-  return new Error(['pg_upgrade failed', ...fatal.slice(-12), ...texts.map((text) => text.slice(0, 1_000))].join('\n'));
+  const details = [...(await loggedErrors(error.said, folder)), ...texts.map((text) => text.slice(0, 1_000))];
+  return new Error(['pg_upgrade failed', ...fatal.slice(-12), ...details].join('\n'));
 }
