@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import process from 'node:process';
+import { fetchPostgresFromConda } from '../sandbox/fetch-conda.ts';
 import { findPostgres } from '../sandbox/locate.ts';
 import type { SandboxMember } from '../sandbox/cluster.ts';
 import { run } from '../sandbox/run.ts';
@@ -27,7 +29,17 @@ export async function upgradableMajors(majors: readonly number[]): Promise<reado
 export async function targetPrograms(): Promise<string> {
   if ((await upgradableMajors([targetMajor])).length === 0)
     throw new Error(`set PG_BIN_DIR_${targetMajor} to a complete installation`);
-  return (await findPostgres(targetMajor)).binDir;
+  const { binDir, source } = await findPostgres(targetMajor);
+  if (source.startsWith('conda-forge')) await useCondaForOldMajor();
+  return binDir;
+}
+
+/**
+ * pg_upgrade needs a target that is as recent as the old server: 15.20 gives every column an option that 18.6 does not know.
+ * Debian's 15 can be ahead of conda-forge's 18, so this test file takes both from conda-forge.
+ */
+async function useCondaForOldMajor(): Promise<void> {
+  process.env['PG_BIN_DIR_15'] ??= await fetchPostgresFromConda(15, console.info);
 }
 
 /** The programs of `binDir`, with a pg_upgrade that does its work and then does not exit before `release` is called. */
