@@ -8,10 +8,11 @@ import { PostgresServer } from '../../sandbox/postgres-server.ts';
 import { slotsOn, timeoutMs, untilLeads, untilProblem, untilReady } from '../../support/cluster-state.ts';
 import { type ClusterUnderTest, memberSlots, oneStandby, slotkeeper, useCluster } from '../../support/cluster.ts';
 import { isCiSelection } from '../../support/extent.ts';
-import { targetMajor } from '../../support/major-upgrade.ts';
+import { targetMajor, targetPrograms } from '../../support/major-upgrade.ts';
 import { editFile } from '../../support/member-file.ts';
 import { describeWhere } from '../../support/where.ts';
 
+const binDir = await targetPrograms();
 const waiting = { timeout: timeoutMs, interval: 200 };
 const orders = { type: 'logical', database: 'postgres', plugin: 'test_decoding' };
 
@@ -89,11 +90,7 @@ describe('ha: observe, pg_upgrade from 17, which keeps the slots', { timeout: 5 
   test('another cluster at the address of the last primary is refused until its hint is followed', async () => {
     const beta = cluster().member('beta');
     const before = (await cluster().read()).initialize?.value;
-    await runAsServer(
-      join((await findPostgres(targetMajor)).binDir, 'pg_ctl'),
-      ['stop', '-D', beta.server.dataDir],
-      '/',
-    );
+    await runAsServer(join(binDir, 'pg_ctl'), ['stop', '-D', beta.server.dataDir], '/');
     await rename(`${beta.server.dataDir}-old`, `${beta.server.dataDir}-older`);
     const stranger = await newServer(cluster(), 'beta');
     await stranger.initialize();
