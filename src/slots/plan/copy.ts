@@ -9,7 +9,7 @@ import { serverLists } from '../../domain/url.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
-import { configOf, type FollowedSlot, ownUpstream, sessionId } from '../../turn/select.ts';
+import { configOf, type FollowedSlot, freshLook, ownUpstream, sessionId } from '../../turn/select.ts';
 import type { LocalView, View } from '../../turn/view.ts';
 import { wouldPauseCommits } from '../view/commit-pause.ts';
 import { mayRestartFor, methodsOf, whyNoRestart } from '../view/method.ts';
@@ -116,8 +116,10 @@ function notYet(view: View, look: ServerLook, slot: FollowedSlot): Reason | null
 
 /** Why a copy that has been prepared may no longer stop the server; null = it may. The preparation can take minutes. */
 export function obstacleAtStop(view: View): Reason | null {
-  const { look } = view.local;
-  return look === null ? { code: 'not_looked_at' } : obstacleOf(view, look);
+  // An earlier poll does not show how much WAL the restart would replay.
+  const look = freshLook(view.local);
+  if (look === null) return { code: 'could_not_be_copied', message: 'the last poll of this server has failed' };
+  return obstacleOf(view, look);
 }
 
 /** Why no copy can be made now; null = it can. */

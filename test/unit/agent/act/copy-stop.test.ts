@@ -48,6 +48,12 @@ test('a prepared copy does not stop the server after restarts were forbidden', a
   await expect(copyWhile((world) => (world.view = view))).rejects.toThrow(/not stopped/);
 });
 
+test('a prepared copy does not stop the server while its polls fail', async () => {
+  const contact = { kind: 'broken', sinceMs: 0, why: 'timeout' } as const;
+  const view = { ...standby, local: { ...standby.local, contact } };
+  await expect(copyWhile((world) => (world.view = view))).rejects.toThrow(/not stopped: .* poll .* has failed/);
+});
+
 test('a prepared copy does not stop the server after the restart turn was lost', async () => {
   await expect(copyWhile((world) => (world.hasTurn = false))).rejects.toThrow('no turn');
 });
