@@ -1,6 +1,11 @@
 import { formatLsn, type Lsn } from '../lsn.ts';
 import type { Cause, Say } from './cause.ts';
 
+/** Members with their states, such as `node2 is stopped, node3 is behind`. */
+export function statesText(states: ReadonlyMap<string, string>): string {
+  return [...states].map(([name, state]) => `${name} is ${state}`).join(', ');
+}
+
 /** Why a wanted action on slots waits: the reasons of holds. */
 export const heldReasons = {
   /** A problem that is also reported by itself; `problem`: its code. */
@@ -94,7 +99,7 @@ export const heldReasons = {
   other_major: ({ here, primary }: { readonly here: string; readonly primary: string }) =>
     `slot files differ between PostgreSQL ${here} (this server) and ${primary} (the primary)`,
   no_other_replica: ({ states }: { readonly states: ReadonlyMap<string, string> }) =>
-    `no other replica is in service now: ${[...states].map(([name, state]) => `${name} is ${state}`).join(', ')}`,
+    `no other replica is in service now: ${statesText(states)}`,
   no_leader_url: () => "the leader's member key has no conn_url",
   upstream_first: ({ upstream }: { readonly upstream: string }) =>
     `it must first be copied to ${upstream}, the upstream of this standby`,

@@ -1,6 +1,7 @@
 import { type Advice, joined } from '../../domain/hints/hint.ts';
 import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
+import { statesText } from '../../domain/reason-words/held.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { majorOf } from '../../domain/version.ts';
@@ -102,8 +103,8 @@ function pauseProblem(view: View, { settings }: ServerLook, slots: readonly Foll
   const { away, replay, delay } = hints.restart_stops_commits;
   const problem = { code: 'restart_stops_commits', subject: names, severity: 'warning' } as const;
   const stops = 'slots need a restart of this standby, which would stop commits';
-  const awaited = [...awaitedStandbys(view)].map(([name, state]) => `${name} is ${state}`);
-  if (awaited.length > 0) return { ...problem, what: `${stops} while ${awaited.join(', ')}: ${names}`, fix: away };
+  const awaited = awaitedStandbys(view);
+  if (awaited.size > 0) return { ...problem, what: `${stops} while ${statesText(awaited)}: ${names}`, fix: away };
   return {
     ...problem,
     what: `${stops} until it has replayed its WAL: ${names}`,

@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import {
+  type AgentStatus,
+  askAgent,
+  startedAt,
+  timeoutMs,
+  untilReady,
+  untilSynchronous,
+} from '../../support/cluster-state.ts';
+import { twoStandbys, useCluster } from '../../support/cluster.ts';
+import { eventually } from '../../support/eventually.ts';
+import { followHint } from '../../support/hints/follow.ts';
+import { configureWith, untilCopied } from '../../support/hints/observed.ts';
+import { orders } from '../../support/hints/rows.ts';
+
+const cluster = useCluster({ major: 15, members: twoStandbys });
+
+test('restart_stops_commits names the stopped standby that could confirm commits', async () => {
+  const alpha = cluster().member('alpha');
+  const beta = cluster().member('beta');
+  const gamma = cluster().member('gamma');
+  await configureWith(cluster());
+  await cluster().startAgents();
+  await untilReady(cluster(), ['orders'], ['beta', 'gamma'], 'alpha');
+  await alpha.server.alterSystem({ synchronous_standby_names: 'ANY 1 (beta, gamma)' });
+  await untilSynchronous(alpha.server, ['beta', 'gamma']);
+  await gamma.server.stop();
+  const started = await startedAt(beta.server);
+  await configureWith(cluster(), { late: orders });
+
+  // The problem is raised only after a minute.
+  await eventually(
+    async () =>
+      (await askAgent<AgentStatus>(beta, '/patroni')).slotkeeper.problems.some(
+        ({ code }) => code === 'restart_stops_commits',
+      ),
+    {
+      what: 'restart_stops_commits',
+      timeoutMs: 60_000 + timeoutMs,
+      intervalMs: 1_000,
+    },
+  );
+  await followHint(cluster(), {
+    steps: ['allowRestart'],
+    at: 'beta',
+    subject: 'restart_stops_commits',
+    found: /while gamma is \w+: late/,
+    first: async () => expect(await startedAt(beta.server)).toBe(started),
+    afterwards: () => untilCopied(cluster(), 'late'),
+  });
+});
