@@ -4,6 +4,8 @@ import { redact } from '../../../base/redact.ts';
 
 const namedLog = /last few lines of "([^"]+)"/;
 const errorLine = /\b(error|ERROR|FATAL|PANIC): /;
+/** The server indents the further lines of a statement. */
+const statementLine = /\bSTATEMENT: |^\s/;
 
 /**
  * The last errors in the log to which the output of pg_upgrade refers; `folder` is its working directory. The statements are
@@ -13,6 +15,8 @@ export async function loggedErrors(output: string, folder: string): Promise<read
   const name = namedLog.exec(output)?.[1];
   if (name === undefined) return [];
   const log = await readFile(resolve(folder, name), 'utf8').catch(() => '');
-  const errors = log.split('\n').filter((line) => errorLine.test(line) && !line.startsWith('Command was:'));
+  // pg_restore exits after it has printed the statement that failed, which can have many lines.
+  const [before = ''] = log.split('\nCommand was:', 1);
+  const errors = before.split('\n').filter((line) => errorLine.test(line) && !statementLine.test(line));
   return errors.slice(-3).map((line) => redact(line).slice(0, 500));
 }
