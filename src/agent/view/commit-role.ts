@@ -1,8 +1,9 @@
 import { listedRole } from '../../cluster/quorum.ts';
+import { missingMembersIn } from '../../cluster/roster.ts';
 import { isSyncStandby, synchronyIn } from '../../cluster/sync.ts';
-import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { type ClusterKeys, type Key, leaderName, type Member } from '../../domain/cluster.ts';
 import { requiredCount } from '../../domain/commit-rule.ts';
-import type { ServerLook } from '../../domain/server.ts';
+import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import type { CommitRole } from '../../domain/service.ts';
 import { configOf, freshLook, ownUpstream, physicalSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -36,7 +37,31 @@ export function hasNoSpareStandby(view: View): boolean {
   const look = reportingLook(view);
   if (look === null || look.settings.synchronousStandbyNames.trim() === '') return false;
   const able = look.replication.filter(({ state, syncState }) => state === 'streaming' && syncState !== 'async');
-  return able.length <= requiredCount(look.settings.synchronousStandbyNames);
+  return trustedStreams(view, able).length <= requiredCount(look.settings.synchronousStandbyNames);
+}
+
+/**
+ * The primary lists a standby that hangs, or whose host is lost, until `wal_sender_timeout`. So while a member is away, only the
+ * streams of the members that are in service count.
+ */
+function trustedStreams(
+  { consul: { keys } }: View,
+  streams: readonly ReplicationClient[],
+): readonly ReplicationClient[] {
+  if (keys === null) return streams;
+  const standbys = [...keys.members].filter(([name]) => name !== leaderName(keys));
+  const inService = standbys.filter(([, key]) => isInService(key));
+  if (inService.length === standbys.length && missingMembersIn(keys).length === 0) return streams;
+  return streams.filter(({ slotName, applicationName }) =>
+    inService.some(
+      ([name, { value }]) => name === applicationName || (value?.extras?.primarySlotName ?? name) === slotName,
+    ),
+  );
+}
+
+/** A standby is `restarting` while it prepares a file copy, and still streams then. */
+function isInService({ session, value }: Key<Member>): boolean {
+  return session !== null && (value?.state === 'running' || value?.state === 'restarting');
 }
 
 /** Null = this is no primary, or its standbys are in the key `sync`. */

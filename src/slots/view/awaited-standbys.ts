@@ -41,21 +41,22 @@ export function isRunningReplica([, { session, value }]: NamedKey): boolean {
 }
 
 function mayHoldUpCommits(keys: ClusterKeys, { lead }: DynamicConfig, name: string): boolean {
-  // A standby that leads has no commits, and its key says `restarting` during its own copy.
+  // No member can replace a standby that leads, and its key says `restarting` during its own copy.
   if (leaderName(keys) === name) return false;
   if (!leaderReportsStandbys(keys)) return true;
   return isListedByHand(keys, name) || (lead.synchronousModeStrict && isSyncStandby(keys, name));
 }
 
 /** False only if its tags, its upstream or a list that is kept by hand rule that out. */
-function mayConfirmCommits(keys: ClusterKeys, { lead }: DynamicConfig, [name, { value }]: NamedKey): boolean {
+function mayConfirmCommits(keys: ClusterKeys, { lead }: DynamicConfig, other: NamedKey): boolean {
+  const [name, { value }] = other;
   if (value === null) return true;
   const upstream = value.extras?.upstream ?? leaderName(keys);
   const isCascade = value.replicationState === 'streaming' && upstream !== leaderName(keys);
   if (isCascade || value.tags.nostream) return false;
   if (lead.synchronousMode) return !value.tags.nosync;
-  // A potential standby is reported as asynchronous too, but it is a spare.
-  return roleOnPrimary(keys, name) !== 'async' || !leaderHasNoSpare(keys);
+  // A potential standby is reported as asynchronous too, but it is a spare unless it is away.
+  return roleOnPrimary(keys, name) !== 'async' || !leaderHasNoSpare(keys) || !isRunningReplica(other);
 }
 
 /** A standby that streams confirms commits only once it has caught up, which only the leader knows. */

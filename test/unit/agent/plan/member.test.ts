@@ -6,7 +6,7 @@ import type { ClusterKeys, Member } from '../../../../src/domain/cluster.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { managed, managedKeys } from '../../../support/lead.ts';
 import { actionsOf, after, done, inTrouble, kindsOf, later, withKeys, withLook } from '../../../support/situations.ts';
-import { aKey, aLogicalSlot, aView, nowMs, sessionOf, someKeys } from '../../../support/turns.ts';
+import { aKey, aLogicalSlot, aMember, aView, nowMs, sessionOf, someKeys } from '../../../support/turns.ts';
 
 /** `beta` after its key says what it should. */
 function published(over: Partial<Member> = {}, memory: Partial<View['memory']> = {}): View {
@@ -141,6 +141,42 @@ describe('the service', () => {
     const settings = { ...aView('alpha').local.look!.settings, synchronousStandbyNames };
     expect(plan(withLook('alpha', { replication, settings })).member.extras?.hasNoSpareStandby).toBe(expected);
   });
+
+  test.for<[string, string, Member['state'] | null, true | undefined]>([
+    ['ANY 1 (beta, gamma)', 'running', 'running', undefined],
+    ['ANY 1 (beta, gamma)', 'preparing a file copy', 'restarting', undefined],
+    ['ANY 1 (beta, gamma)', 'hung', 'unknown', true],
+    ['ANY 1 (beta, gamma)', 'missing', null, true],
+    ['ANY 1 (beta, gamma, delta)', 'missing', null, undefined],
+    ['ANY 2 (beta, gamma, delta)', 'hung', 'unknown', true],
+  ])(
+    'of a primary with "%s" says whether it has no spare while it lists a standby that is %s',
+    ([list, , state, expected]) => {
+      const replication = ['beta', 'gamma', 'delta'].map((name) => ({
+        clientAddress: null,
+        sentLsn: null,
+        replayLsn: null,
+        sinceWallMs: null,
+        slotName: null,
+        applicationName: name,
+        state: 'streaming',
+        syncState: list.includes(name) ? 'quorum' : 'async',
+      }));
+      const keyOf = (name: string, over: Partial<Member> = {}) =>
+        aKey(aMember(name, over), { session: sessionOf(name) });
+      const members = new Map(['alpha', 'beta', 'delta'].map((name) => [name, keyOf(name)]));
+      if (state !== null) members.set('gamma', keyOf('gamma', { state }));
+      const roster = aKey(new Map([['gamma', { connUrl: null, lastSeenWallMs: 0 }]]));
+      const { local, consul } = aView('alpha');
+      const settings = { ...local.look!.settings, synchronousStandbyNames: list };
+      const view = withLook(
+        'alpha',
+        { replication, settings },
+        { consul: { ...consul, keys: someKeys({ members, roster }) } },
+      );
+      expect(plan(view).member.extras?.hasNoSpareStandby).toBe(expected);
+    },
+  );
 
   test('of a running primary says that the poll has failed', () => {
     const view = aView('alpha');

@@ -69,6 +69,21 @@ describe('while the other standby has been missing for long', () => {
     expect(kindsOf(withMember(spare, 'delta', {}, { upstream: 'alpha' }))).toContain('copy_slots');
   });
 
+  test.for(['quorum', 'async'] as const)(
+    'a hung standby is awaited, although the primary still lists it as %s',
+    (role) => {
+      const commitRoles = new Map<string, CommitRole>([
+        ['beta', 'sync'],
+        ['gamma', role],
+        ['delta', 'async'],
+      ]);
+      const listed = withMember(withCommitRole('sync', {}, []), 'alpha', {}, { commitRoles, hasNoSpareStandby: true });
+      const hung = withMember(listed, 'gamma', { state: 'unknown' }, { upstream: 'alpha' });
+      const view = withMember(hung, 'delta', {}, { upstream: 'alpha' });
+      expect(holdOf(view, 'copy of orders')).toBe('no other replica is in service now: gamma is unknown');
+    },
+  );
+
   test('a quorum without a spare waits for its missing standby, although another one is back', () => {
     const commitRoles = new Map<string, CommitRole>([
       ['beta', 'quorum'],
