@@ -5,7 +5,9 @@
 
 import { leaderHasNoSpare, leaderReportsStandbys, roleOnPrimary, standbysUnder } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { listedNames, requiredCount } from '../../domain/commit-rule.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { remotePrimaryAnswer } from '../../turn/lead-facts.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, ownUpstream } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
@@ -28,7 +30,7 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   const { keys } = view.consul;
   if (config?.failoverSlots.restart !== null || keys === null || !replaysLong(look)) return false;
   const { name } = view.self;
-  if (leaderName(keys) === name) return false;
+  if (leaderName(keys) === name) return remotePrimaryNeeds(view, name);
   if (!leaderReportsStandbys(keys)) return null;
   const tags = keys.members.get(name)?.value?.tags;
   if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
@@ -40,6 +42,16 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   if (standbyClusterOf(view) !== null || tags?.nosync === true) return false;
   // Only the leader knows whether a standby that streams has caught up, and lags little enough.
   return !hasSuccessor(keys, name) || (hasNoSpare && !isAnotherListedInstead(keys, name));
+}
+
+/** Whether commits on a standby cluster's remote primary wait for this member. The replication role sees only the streams' names. */
+function remotePrimaryNeeds(view: View, self: string): boolean {
+  const synchronous = remotePrimaryAnswer(view.memory)?.slots.synchronous;
+  if (synchronous === undefined) return false;
+  const listed = listedNames(synchronous.setting).map((name) => name.toLowerCase());
+  const isListed = (name: string): boolean => listed.includes('*') || listed.includes(name.toLowerCase());
+  const others = synchronous.streams.filter((name) => name !== self && isListed(name));
+  return isListed(self) && others.length < requiredCount(synchronous.setting);
 }
 
 function isAnotherListedInstead(keys: ClusterKeys, self: string): boolean {

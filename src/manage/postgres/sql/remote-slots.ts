@@ -30,6 +30,8 @@ const answerRow = z.object({
   end: z.string().nullable(),
   timeline: z.string().nullable(),
   slots: z.string(),
+  setting: z.string(),
+  streams: z.array(z.string()),
 });
 
 /** The identity of the server, and its slots. */
@@ -54,16 +56,23 @@ SELECT (SELECT system_identifier::text FROM pg_catalog.pg_control_system()) AS "
     THEN pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8) END AS timeline,
   (SELECT coalesce(pg_catalog.jsonb_agg(pg_catalog.to_jsonb(s)
       || pg_catalog.jsonb_build_object('physical_invalidation', ${physicalInvalidation})), '[]')::text
-    FROM pg_catalog.pg_replication_slots s WHERE NOT s.temporary) AS slots`,
+    FROM pg_catalog.pg_replication_slots s WHERE NOT s.temporary) AS slots,
+  pg_catalog.current_setting('synchronous_standby_names') AS setting,
+  ARRAY(SELECT coalesce(application_name, '') FROM pg_catalog.pg_stat_replication) AS streams`,
     values: [],
     read: (rows) => {
-      const { systemIdentifier, inRecovery, end, timeline, slots } = oneRow(answerRow)(rows);
+      const { systemIdentifier, inRecovery, end, timeline, slots, setting, streams } = oneRow(answerRow)(rows);
       if (inRecovery || end === null || timeline === null)
         return { systemIdentifier, answer: { standbyEnd: lsnOf(end) } };
       const found = rowsOf(slotRow)(JSON.parse(slots) as unknown[]);
       return {
         systemIdentifier,
-        answer: { timeline: Number.parseInt(timeline, 16), end: lsnOf(end) ?? 0n, ...ofBothTypes(found) },
+        answer: {
+          timeline: Number.parseInt(timeline, 16),
+          end: lsnOf(end) ?? 0n,
+          ...ofBothTypes(found),
+          ...(setting.trim() === '' ? {} : { synchronous: { setting, streams } }),
+        },
       };
     },
   };

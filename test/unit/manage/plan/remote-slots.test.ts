@@ -7,6 +7,7 @@ import type { RemoteSlot, RemoteSlots, RemoteSlotsMemory } from '../../../../src
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { wantedSlotHistory } from '../../../../src/slots/plan/slot-history.ts';
 import { statusChange, wantedStatus } from '../../../../src/slots/plan/status.ts';
+import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
 import { freshLook } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { leadConfig, managed, managedKeys, memberKeyOf, membersKey } from '../../../support/lead.ts';
@@ -80,6 +81,22 @@ const remoteSlotsProblem = (view: View) => plan(view).problems.find(({ code }) =
 const verdictOf = (view: View) => later(view, 100).verdicts.find(({ slot }) => slot === 'orders')?.verdict;
 
 describe('the leader of a standby cluster with follow_slots', () => {
+  test.for<[string, string[], boolean]>([
+    ['beta', ['beta', 'other'], true],
+    ['BETA, other', [], true],
+    ['ANY 2 (*)', ['beta', 'other'], true],
+    ['ANY 1 (*)', ['beta', 'other'], false],
+    ['other, beta', ['beta', 'other'], false],
+    ['other', ['beta'], false],
+  ])(
+    'knows whether its restart stops remote commits with the list "%s" and the streams %j',
+    ([setting, streams, stops]) => {
+      const muchToReplay = { redoLsn: 0n, receivedLsn: 65n * mebibyte };
+      const view = leading(heard(read([orders], { synchronous: { setting, streams } })), { look: muchToReplay });
+      expect(wouldPauseCommits(view, view.local.look!)).toBe(stops);
+    },
+  );
+
   test('asks the remote primary for its slots, every second, also while nothing happens', () => {
     expect(actionsOf(leading(null), 'read_remote_slots')).toEqual([
       { kind: 'read_remote_slots', question, links: new Map([['gamma', 700]]) },
