@@ -10,7 +10,7 @@ import type { ServerLook } from '../../domain/server.ts';
 import { remotePrimaryAnswer } from '../../turn/lead-facts.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, ownUpstream } from '../../turn/select.ts';
-import type { View } from '../../turn/view.ts';
+import type { Memory, View } from '../../turn/view.ts';
 import { awaitedStandbys } from './awaited-standbys.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 
@@ -30,7 +30,7 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   const { keys } = view.consul;
   if (config?.failoverSlots.restart !== null || keys === null || !replaysLong(look)) return false;
   const { name } = view.self;
-  if (leaderName(keys) === name) return remotePrimaryNeeds(view, name);
+  if (leaderName(keys) === name) return remotePrimaryNeeds(view.memory, name);
   if (!leaderReportsStandbys(keys)) return null;
   const tags = keys.members.get(name)?.value?.tags;
   if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
@@ -45,8 +45,8 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
 }
 
 /** Whether commits on a standby cluster's remote primary wait for this member. The replication role sees only the streams' names. */
-function remotePrimaryNeeds(view: View, self: string): boolean {
-  const synchronous = remotePrimaryAnswer(view.memory)?.slots.synchronous;
+function remotePrimaryNeeds(memory: Memory, self: string): boolean {
+  const synchronous = remotePrimaryAnswer(memory)?.slots.synchronous;
   if (synchronous === undefined) return false;
   const listed = listedNames(synchronous.setting).map((name) => name.toLowerCase());
   const isListed = (name: string): boolean => listed.includes('*') || listed.includes(name.toLowerCase());
