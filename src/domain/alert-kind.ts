@@ -86,6 +86,7 @@ const problemKinds: Readonly<Record<ProblemCode, AlertKind>> = {
   standby_slot_unused: 'transient',
   slot_left_behind: 'transient',
   idle_slot_wal: 'transient',
+  short_idle_timeout: 'transient',
   idle_slot_xmin: 'transient',
   primary_slot_name: 'transient',
   hot_standby_feedback: 'transient',

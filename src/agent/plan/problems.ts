@@ -13,6 +13,7 @@ import { leadProblems } from '../../manage/plan/problems.ts';
 import { hasRoom, roomProblem } from '../../slots/plan/budget.ts';
 import { isDownForCopy } from '../../slots/plan/copy.ts';
 import { isFeedbackOverruled } from '../../slots/plan/feedback.ts';
+import { idleTimeoutProblems } from '../../slots/plan/idle-timeout.ts';
 import { isTakenByAnother, primaries, rivalsOf, severalPrimaries } from '../../slots/plan/leader-key.ts';
 import { outrunBecause } from '../../slots/view/former-primary.ts';
 import { nativeProblems } from '../../slots/plan/native-problems.ts';
@@ -185,6 +186,7 @@ function serverProblems(view: View, look: ServerLook): Problem[] {
   problems.push(...privilegeProblems(view, look), ...pluginProblems(view, look));
   problems.push(...durabilityProblems(view, look), ...replicationProblems(view), ...retainedWalProblems(view, look));
   problems.push(...waitProblems(view, look), ...unprotectedProblems(view, look), ...failoverProblems(view, look));
+  problems.push(...idleTimeoutProblems(view, look));
   if (look.role === 'standby')
     problems.push(...standbyProblems(view, look), ...idleSlotProblems(view, look), ...ownSlotProblems(view, look));
   return problems;

@@ -145,6 +145,12 @@ export const slotProblems = {
     also: 'If the agent sees another cause, such as an open transaction, the hint names it, as for `slot_retains_wal`.',
     over: "The slot's lag in `slotkeeper slots` decreases.",
   },
+  short_idle_timeout: {
+    means:
+      '`idle_replication_slot_timeout` is less than five minutes. A failover can keep a consumer away for longer, and the next checkpoint then invalidates its slot.',
+    toDo: (site) => setParameter(site, 'idle_replication_slot_timeout', '1d', 'reload'),
+    also: 'Any value is suitable that exceeds the longest consumer outage that you want to survive, and so is 0.',
+  },
   slot_retains_wal: {
     means:
       'A logical slot retains 2 GiB of WAL, or much compared with the free disk space or with `max_slot_wal_keep_size`. PostgreSQL stops when `pg_wal` is full. The message estimates the time left.',

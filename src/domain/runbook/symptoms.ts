@@ -63,7 +63,14 @@ export const symptoms: readonly Symptom[] = [
   {
     sign: 'A consumer receives nothing',
     check: '`slotkeeper slots`',
-    codes: ['gate_waits', 'consumer_on_standby', 'output_plugin_refused', 'output_plugin_missing', 'invalidated'],
+    codes: [
+      'gate_waits',
+      'consumer_on_standby',
+      'output_plugin_refused',
+      'output_plugin_missing',
+      'invalidated',
+      'short_idle_timeout',
+    ],
   },
   {
     sign: '`pg_wal` keeps growing, or the disk is filling up',

@@ -119,3 +119,13 @@ describe('hints that give up a guarantee, with ha: observe', () => {
     await followHint(cluster(), { steps: ['forgetMember'], at: 'alpha', subject: 'missing' });
   });
 });
+
+describe('hints for a setting of PostgreSQL 18, with ha: observe', () => {
+  const cluster = useCluster({ major: 18, members: oneStandby });
+
+  test('short_idle_timeout', async () => {
+    await startObserved(cluster());
+    await cluster().member('beta').server.alterSystem({ idle_replication_slot_timeout: '1min' });
+    await followHint(cluster(), { steps: ['alterSystem', 'reloadServer'], at: 'beta', subject: 'short_idle_timeout' });
+  });
+});

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { problemsOf } from '../../../../src/agent/plan/problems.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { templateName } from '../../../../src/domain/template.ts';
 import type { View } from '../../../../src/turn/view.ts';
@@ -51,4 +52,14 @@ describe('what nobody has used for idle_replication_slot_timeout is invalidated'
     const view = after(aView('alpha', { config }), [{ kind: 'look', startedAtMs: Infinity, look }]);
     expect(used(view)).toEqual([]);
   });
+});
+
+test.for<[string, number, string, boolean]>([
+  ['a second', 1_000, 'orders', true],
+  ['just under five minutes', 299_000, 'orders', true],
+  ['five minutes', 300_000, 'orders', false],
+  ['a second on a server that has only a template', 1_000, templateName('shop'), false],
+])('a timeout of %s is reported if a failover could outlast it', ([, idleSlotTimeoutMs, name, isReported]) => {
+  const view = standby([aLogicalSlot({ name })], { settings: { ...settings, idleSlotTimeoutMs } });
+  expect(problemsOf(view).some(({ code }) => code === 'short_idle_timeout')).toBe(isReported);
 });
