@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { appendFile, chmod, mkdir, readFile, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createManagedServer } from '../../../src/manage/postgres/managed-server.ts';
 import { placeOf } from '../../../src/postgres/files/place.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
@@ -192,11 +192,27 @@ describe.each(oneInCi('last', await completePostgres()))('a managed server, Post
   });
 
   test('commits that wait for a standby which is gone go on with one that has them already', async () => {
+    // With these settings, and without the background writer, the standby reports only when the agent writes WAL.
+    const quiet = {
+      wal_receiver_status_interval: '1h',
+      wal_receiver_timeout: '0',
+      wal_sender_timeout: '0',
+      autovacuum: 'off',
+    };
+    await two.server.configure(two.plan(one, quiet), never);
+    const [writer] = await one.query<{ pid: number }>(
+      `select pid from pg_stat_activity where backend_type = 'background writer'`,
+    );
+    process.kill(writer!.pid, 'SIGSTOP');
+    onTestFinished(async () => {
+      process.kill(writer!.pid, 'SIGCONT');
+      await one.server.configure({ ...one.plan(), synchronousStandbyNames: '' }, never);
+      await two.server.configure(two.plan(one), never);
+    });
     const waitFor = (synchronousStandbyNames: string) =>
-      one.server.configure({ ...one.plan(), synchronousStandbyNames }, never);
+      one.server.configure({ ...one.plan(undefined, quiet), synchronousStandbyNames }, never);
     await waitFor('1 ("gone")');
     const committing = one.query('update t set i = 6 where i = 6');
-    // It has said so, and says nothing more for ten seconds while nobody writes.
     await eventually(
       async () => {
         const [row] = await one.query<{ ready: boolean }>(
@@ -207,11 +223,10 @@ describe.each(oneInCi('last', await completePostgres()))('a managed server, Post
       },
       { what: 'the standby to have a commit that waits' },
     );
-    const from = performance.now();
     await waitFor('1 ("two")');
-    await committing;
-    expect(performance.now() - from).toBeLessThan(4_000);
-    await waitFor('');
+    const waiting = () => one.query(`select from pg_stat_activity where wait_event = 'SyncRep'`);
+    await eventually(async () => (await waiting()).length === 0, { what: 'the commit to go on' });
+    await expect(committing).resolves.toEqual([]);
   });
 
   test('leaves out what PostgreSQL does not take, and says so', async () => {
