@@ -40,8 +40,8 @@ export function planAgainstIdleTimeout(view: View): readonly Intent[] {
 /** After a promotion the agent no longer uses a slot, so the timeout runs until its consumer returns. */
 export function idleTimeoutProblems(view: View, look: ServerLook): readonly Problem[] {
   const timeoutMs = look.settings.idleSlotTimeoutMs ?? Infinity;
-  const hasSlots = logicalSlots(look).some((slot) => !slot.temporary && !isTemplateName(slot.name));
-  if (timeoutMs >= shortestTimeoutMs || !hasSlots) return [];
+  if (timeoutMs >= shortestTimeoutMs) return [];
+  if (logicalSlots(look).every((slot) => isTransient(slot) || isTemplateName(slot.name))) return [];
   return [
     {
       code: 'short_idle_timeout',
