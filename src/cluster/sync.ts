@@ -59,7 +59,12 @@ export function leaderHasNoSpare(keys: ClusterKeys): boolean {
 /** Undefined = the standby has not caught up, does not stream from the primary, or slotkeeper maintains the list. */
 export function roleOnPrimary(keys: ClusterKeys, name: string): CommitRole | undefined {
   const roles = keys.members.get(leaderName(keys) ?? '')?.value?.extras?.commitRoles;
-  return roles?.get(keys.members.get(name)?.value?.extras?.primarySlotName ?? name) ?? roles?.get(name);
+  return roles?.get(streamSlotOf(keys, name)) ?? roles?.get(name);
+}
+
+/** The slot by which the primary knows a member's stream. A stream without a slot is known by the member's name. */
+export function streamSlotOf(keys: ClusterKeys, name: string): string {
+  return keys.members.get(name)?.value?.extras?.primarySlotName ?? name;
 }
 
 /** What the key is known to promise about the commits of this leader. */

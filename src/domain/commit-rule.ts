@@ -49,6 +49,12 @@ export function listedNames(setting: string): readonly string[] {
   return [...list.matchAll(/"((?:[^"]|"")*)"|[^\s,]+/g)].map(([bare, quoted]) => quoted?.replaceAll('""', '"') ?? bare);
 }
 
+/** Whether a stream with this `application_name` can confirm commits under a valid `synchronous_standby_names`. */
+export function listsStandby(setting: string, applicationName: string): boolean {
+  const names = listedNames(setting.toLowerCase());
+  return names.includes('*') || names.includes(applicationName.toLowerCase());
+}
+
 /** Parses a valid `synchronous_standby_names`. `FIRST n` guarantees no more than `ANY n`, and `*` guarantees nothing. */
 export function parseCommitRule(setting: string): CommitRule {
   const names = listedNames(setting);

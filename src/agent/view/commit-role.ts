@@ -1,6 +1,6 @@
 import { listedRole } from '../../cluster/quorum.ts';
 import { missingMembersIn } from '../../cluster/roster.ts';
-import { isSyncStandby, synchronyIn } from '../../cluster/sync.ts';
+import { isSyncStandby, streamSlotOf, synchronyIn } from '../../cluster/sync.ts';
 import { type ClusterKeys, type Key, leaderName, type Member } from '../../domain/cluster.ts';
 import { requiredCount } from '../../domain/commit-rule.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
@@ -53,9 +53,7 @@ function trustedStreams(
   const inService = standbys.filter(([, key]) => isInService(key));
   if (inService.length === standbys.length && missingMembersIn(keys).length === 0) return streams;
   return streams.filter(({ slotName, applicationName }) =>
-    inService.some(
-      ([name, { value }]) => name === applicationName || (value?.extras?.primarySlotName ?? name) === slotName,
-    ),
+    inService.some(([name]) => name === applicationName || streamSlotOf(keys, name) === slotName),
   );
 }
 

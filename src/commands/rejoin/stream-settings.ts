@@ -3,7 +3,7 @@
 import { configIn } from '../../cluster/config.ts';
 import { memberSlotIn } from '../../cluster/names.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
-import { listedNames } from '../../domain/commit-rule.ts';
+import { listedNames, listsStandby } from '../../domain/commit-rule.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import type { UrlAddress } from '../../domain/url.ts';
 import { conninfoOf, settingsOf } from '../../postgres/connection/conninfo.ts';
@@ -45,8 +45,7 @@ export function nameFor({ member, conninfo, clusterName, isCopied, awaitedNames 
 
 /** Whether the primary waits for synchronous standbys, and a standby of this name cannot be one of them. */
 export function isLeftOut(name: string, awaitedNames: string): boolean {
-  const names = listedNames(awaitedNames.toLowerCase());
-  return names.length > 0 && !names.includes('*') && !names.includes(name.toLowerCase());
+  return listedNames(awaitedNames).length > 0 && !listsStandby(awaitedNames, name);
 }
 
 /** The configured slot, unless it came with a copy of another member. Without one, a slot may be declared under the `streamName`. */

@@ -5,13 +5,13 @@
 
 import { leaderHasNoSpare, leaderReportsStandbys, roleOnPrimary, standbysUnder } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
-import { listedNames, requiredCount } from '../../domain/commit-rule.ts';
+import { listsStandby, requiredCount } from '../../domain/commit-rule.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { remotePrimaryAnswer } from '../../turn/lead-facts.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, ownUpstream } from '../../turn/select.ts';
-import type { Memory, View } from '../../turn/view.ts';
+import type { View } from '../../turn/view.ts';
 import { awaitedStandbys } from './awaited-standbys.ts';
+import { validAnswer } from './remote-slots.ts';
 import { standbyClusterOf } from './standby-cluster.ts';
 
 /** About as much as a server replays in a second. */
@@ -24,13 +24,13 @@ export function waitsForCommits(view: View, look: ServerLook): boolean {
   return awaitedStandbys(view).size > 0 || wouldPauseCommits(view, look) === true;
 }
 
-/** Null = unknown, because the leader does not report its standbys now. */
+/** Null = unknown, because the leader or the remote primary does not report its standbys now. */
 export function wouldPauseCommits(view: View, look: ServerLook): boolean | null {
   const config = configOf(view);
   const { keys } = view.consul;
   if (config?.failoverSlots.restart !== null || keys === null || !replaysLong(look)) return false;
   const { name } = view.self;
-  if (leaderName(keys) === name) return remotePrimaryNeeds(view.memory, name);
+  if (leaderName(keys) === name) return remotePrimaryNeeds(view, look);
   if (!leaderReportsStandbys(keys)) return null;
   const tags = keys.members.get(name)?.value?.tags;
   if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
@@ -45,13 +45,13 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
 }
 
 /** Whether commits on a standby cluster's remote primary wait for this member. The replication role sees only the streams' names. */
-function remotePrimaryNeeds(memory: Memory, self: string): boolean {
-  const synchronous = remotePrimaryAnswer(memory)?.slots.synchronous;
-  if (synchronous === undefined) return false;
-  const listed = listedNames(synchronous.setting).map((name) => name.toLowerCase());
-  const isListed = (name: string): boolean => listed.includes('*') || listed.includes(name.toLowerCase());
-  const others = synchronous.streams.filter((name) => name !== self && isListed(name));
-  return isListed(self) && others.length < requiredCount(synchronous.setting);
+function remotePrimaryNeeds(view: View, look: ServerLook): boolean | null {
+  const answer = validAnswer(view, look);
+  if (answer === null || view.failures.has('read_remote_slots')) return null;
+  if (answer.slots.synchronous === undefined) return false;
+  const { setting, streams } = answer.slots.synchronous;
+  const others = streams.filter((name) => name !== view.self.name && listsStandby(setting, name));
+  return listsStandby(setting, view.self.name) && others.length < requiredCount(setting);
 }
 
 function isAnotherListedInstead(keys: ClusterKeys, self: string): boolean {

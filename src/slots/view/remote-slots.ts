@@ -131,7 +131,7 @@ function reportOfSlot(slot: RemoteSlot, incarnation: Lsn): LogicalSlotReport {
  * also be from this server's timeline: slots that a new remote primary lacks were lost there, and the copies here must not
  * follow.
  */
-function validAnswer(view: View, look: ServerLook): RemoteSlotsMemory | null {
+export function validAnswer(view: View, look: ServerLook): RemoteSlotsMemory | null {
   const read = remotePrimaryAnswer(view.memory);
   const term = heldTerm(view);
   return term !== null && read?.term === term && read.slots.timeline === look.timeline ? read : null;

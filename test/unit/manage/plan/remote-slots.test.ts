@@ -5,6 +5,7 @@ import type { DynamicConfig } from '../../../../src/domain/config.ts';
 import { textOf } from '../../../../src/domain/hints/hint.ts';
 import type { RemoteSlot, RemoteSlots, RemoteSlotsMemory } from '../../../../src/domain/remote-slots.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
+import { obstacleAtStop } from '../../../../src/slots/plan/copy.ts';
 import { wantedSlotHistory } from '../../../../src/slots/plan/slot-history.ts';
 import { statusChange, wantedStatus } from '../../../../src/slots/plan/status.ts';
 import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
@@ -17,6 +18,7 @@ import {
   aLedger,
   aLogicalReport,
   aLogicalSlot,
+  aMember,
   aPhysicalSlot,
   aPrimaryLook,
   aStandbyLook,
@@ -96,6 +98,23 @@ describe('the leader of a standby cluster with follow_slots', () => {
       expect(wouldPauseCommits(view, view.local.look!)).toBe(stops);
     },
   );
+
+  test('does not know whether its restart stops remote commits without a current answer', () => {
+    const look = { redoLsn: 0n, receivedLsn: 65n * mebibyte };
+    const stops = (view: View) => wouldPauseCommits(view, view.local.look!);
+    const answered = leading(heard(read()), { look });
+    expect(stops(answered)).toBe(false);
+    expect(stops(leading(null, { look }))).toBeNull();
+    expect(stops(leading(heard(read(), { term: 29 }), { look }))).toBeNull();
+    expect(stops({ ...answered, failures: failuresOf([['read_remote_slots', {}]]) })).toBeNull();
+  });
+
+  test('does not take its own copy for a leader that reports nothing', () => {
+    const extras = { ...aMember('beta').extras!, serverVersionNum: 170_010 };
+    const members = new Map([['beta', memberKeyOf('beta', { state: 'restarting', extras })]]);
+    const copying = leading(heard(read()), { keys: { members }, look: { redoLsn: 0n, receivedLsn: 65n * mebibyte } });
+    expect(obstacleAtStop(copying)).toBeNull();
+  });
 
   test('asks the remote primary for its slots, every second, also while nothing happens', () => {
     expect(actionsOf(leading(null), 'read_remote_slots')).toEqual([

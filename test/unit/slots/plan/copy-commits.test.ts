@@ -3,7 +3,6 @@ import { problemsOf } from '../../../../src/agent/plan/problems.ts';
 import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import { hints } from '../../../../src/domain/runbook/problems.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
-import { obstacleAtStop } from '../../../../src/slots/plan/copy.ts';
 import { withoutOtherReplica } from '../../../../src/slots/plan/other-replica.ts';
 import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
 import type { View } from '../../../../src/turn/view.ts';
@@ -165,10 +164,10 @@ describe('while the other standby has been missing for long', () => {
       expect(holdOf({ ...view, local: { ...view.local, look } }, 'copy of orders')).toContain('commits may wait');
     });
 
-    test("a standby cluster's leader does not take its own copy for a leader that reports nothing", () => {
+    test("a standby cluster's leader does not wait for a missing standby, which cannot replace it", () => {
       const copying = withMember(replaying(withCommitRole('async'), 65n), 'beta', { state: 'restarting' });
       const keys = { ...copying.consul.keys!, leader: aKey('beta', { session: sessionOf('beta') }) };
-      expect(obstacleAtStop({ ...copying, consul: { ...copying.consul, keys } })).toBeNull();
+      expect(withoutOtherReplica({ ...copying, consul: { ...copying.consul, keys } })).toBeNull();
     });
 
     test('in strict mode even a short restart waits until the leader could choose the other standby', () => {
