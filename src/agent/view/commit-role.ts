@@ -5,6 +5,8 @@ import { type ClusterKeys, type Key, leaderName, type Member } from '../../domai
 import { requiredCount } from '../../domain/commit-rule.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
 import type { CommitRole } from '../../domain/service.ts';
+import { isOvertaken, isSilent } from '../../manage/view/replies.ts';
+import type { LeadMemory } from '../../turn/lead-state.ts';
 import { configOf, freshLook, ownUpstream, physicalSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 
@@ -44,13 +46,11 @@ export function hasNoSpareStandby(view: View): boolean {
  * The primary lists a standby that hangs, or whose host is lost, until `wal_sender_timeout`. So while a member is away, only the
  * streams of the members that are in service count.
  */
-function trustedStreams(
-  { consul: { keys } }: View,
-  streams: readonly ReplicationClient[],
-): readonly ReplicationClient[] {
+function trustedStreams(view: View, streams: readonly ReplicationClient[]): readonly ReplicationClient[] {
+  const { keys } = view.consul;
   if (keys === null) return streams;
   const standbys = [...keys.members].filter(([name]) => name !== leaderName(keys));
-  const inService = standbys.filter(([, key]) => isInService(key));
+  const inService = standbys.filter(([name, key]) => isInService(key) && !hasStoppedReplying(view.memory.lead, name));
   if (inService.length === standbys.length && missingMembersIn(keys).length === 0) return streams;
   return streams.filter(({ slotName, applicationName }) =>
     inService.some(([name]) => name === applicationName || streamSlotOf(keys, name) === slotName),
@@ -60,6 +60,11 @@ function trustedStreams(
 /** A standby is `restarting` while it prepares a file copy, and still streams then. */
 function isInService({ session, value }: Key<Member>): boolean {
   return session !== null && (value?.state === 'running' || value?.state === 'restarting');
+}
+
+/** The key of a lost host says `running` until its session expires. */
+function hasStoppedReplying(lead: LeadMemory, name: string): boolean {
+  return isSilent(lead, name) || isOvertaken(lead, name);
 }
 
 /** Null = this is no primary, or its standbys are in the key `sync`. */

@@ -178,6 +178,31 @@ describe('the service', () => {
     },
   );
 
+  test('of a primary says that it has no spare when a standby stops replying, although its key says that it runs', () => {
+    const names = ['beta', 'gamma'];
+    const members = new Map(
+      ['alpha', ...names].map((name) => [name, aKey(aMember(name), { session: sessionOf(name) })]),
+    );
+    const { local, consul } = aView('alpha');
+    const settings = { ...local.look!.settings, synchronousStandbyNames: 'ANY 1 (beta, gamma)' };
+    const polled = (view: View, written: bigint): View => {
+      const replication = names.map((applicationName) => {
+        const flushLsn = applicationName === 'beta' ? written : 0n;
+        const unknown = { clientAddress: null, sentLsn: null, replayLsn: null, sinceWallMs: null, slotName: null };
+        const stream = { applicationName, state: 'streaming', syncState: 'quorum' };
+        return { ...unknown, ...stream, flushLsn, unconfirmedBytes: written - flushLsn };
+      });
+      const look = { ...local.look!, settings, replication };
+      return after(later(view, 1_000), [{ kind: 'look', startedAtMs: Infinity, look }]);
+    };
+    const hasNoSpareAfter = (positions: bigint[]) => {
+      const start = aView('alpha', { consul: { ...consul, keys: someKeys({ members }) } });
+      return plan(positions.reduce(polled, start)).member.extras?.hasNoSpareStandby;
+    };
+    expect(hasNoSpareAfter([1n, 2n])).toBeUndefined();
+    expect(hasNoSpareAfter([1n, 2n, 3n, 4n])).toBe(true);
+  });
+
   test('of a running primary says that the poll has failed', () => {
     const view = aView('alpha');
     const probe = { accepts: true, identity: view.local.look } as View['local']['health']['probe'];
