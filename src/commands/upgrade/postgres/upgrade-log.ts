@@ -3,9 +3,10 @@ import { resolve } from 'node:path';
 import { redact } from '../../../base/redact.ts';
 
 const namedLog = /last few lines of "([^"]+)"/;
-const errorLine = /\b(error|ERROR|FATAL|PANIC): /;
+/** A program's error, or the server's. After a quotation mark, the same words are part of a statement that psql has echoed. */
+const errorLine = /^\w+: error: |^[^']*\b(ERROR|FATAL|PANIC): {2}/;
 /** The server indents the further lines of a statement. */
-const statementLine = /\bSTATEMENT: |^\s/;
+const statementLine = /\bSTATEMENT: |^LINE \d+: |^\s/;
 
 /**
  * The last errors in the log to which the output of pg_upgrade refers; `folder` is its working directory. The statements are

@@ -20,6 +20,10 @@ test('a failed pg_upgrade is explained by the errors in the log that it names, w
   const logged = "2030-01-01 00:00:00 UTC [7] STATEMENT:  select 'error: hunter2',\n\t'error: hunter2'";
   await writeFile(join(folder, 'server.log'), [fatal, logged].join('\n'));
   expect(await loggedErrors(outputWith('server.log'), folder)).toEqual([fatal]);
+  const exists = 'psql:globals.sql:30: ERROR:  role "r" already exists';
+  const echoed = "COMMENT ON ROLE r IS 'ERROR:  hunter2\non error: hunter2';";
+  await writeFile(join(folder, 'utility.log'), [echoed, exists, 'LINE 2: ERROR:  hunter2'].join('\n'));
+  expect(await loggedErrors(outputWith('utility.log'), folder)).toEqual([exists]);
   expect(await loggedErrors(outputWith('absent.log'), folder)).toEqual([]);
   expect(await loggedErrors('Failure, exiting', folder)).toEqual([]);
 });
