@@ -36,8 +36,8 @@ export interface RemoteSlots {
   readonly logical: readonly RemoteSlot[];
   /** The catalog_xmin of each physical slot there; null = it protects no catalog rows. */
   readonly physical: ReadonlyMap<string, Xid | null>;
-  /** Its `synchronous_standby_names`, and the application names of all its streams; absent = its commits wait for no standby. */
-  readonly synchronous?: { readonly setting: string; readonly streams: readonly string[] };
+  /** Absent = its commits wait for no standby. */
+  readonly synchronousStandbyNames?: string;
 }
 
 /** The answer of a remote server that is a standby. Its slots are not those that consumers read from. */

@@ -5,7 +5,7 @@
 
 import { leaderHasNoSpare, leaderReportsStandbys, roleOnPrimary, standbysUnder } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
-import { listsStandby, requiredCount } from '../../domain/commit-rule.ts';
+import { listsStandby } from '../../domain/commit-rule.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, ownUpstream } from '../../turn/select.ts';
@@ -44,14 +44,14 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   return !hasSuccessor(keys, name) || (hasNoSpare && !isAnotherListedInstead(keys, name));
 }
 
-/** Whether commits on a standby cluster's remote primary wait for this member. The replication role sees only the streams' names. */
+/**
+ * Whether commits on a standby cluster's remote primary may wait for this member. No other standby counts as a spare, because the
+ * replication role cannot see whether a stream there confirms commits.
+ */
 function remotePrimaryNeeds(view: View, look: ServerLook): boolean | null {
   const answer = validAnswer(view, look);
   if (answer === null || view.failures.has('read_remote_slots')) return null;
-  if (answer.slots.synchronous === undefined) return false;
-  const { setting, streams } = answer.slots.synchronous;
-  const others = streams.filter((name) => name !== view.self.name && listsStandby(setting, name));
-  return listsStandby(setting, view.self.name) && others.length < requiredCount(setting);
+  return listsStandby(answer.slots.synchronousStandbyNames ?? '', view.self.name);
 }
 
 function isAnotherListedInstead(keys: ClusterKeys, self: string): boolean {

@@ -31,7 +31,6 @@ const answerRow = z.object({
   timeline: z.string().nullable(),
   slots: z.string(),
   setting: z.string(),
-  streams: z.array(z.string()),
 });
 
 /** The identity of the server, and its slots. */
@@ -57,11 +56,10 @@ SELECT (SELECT system_identifier::text FROM pg_catalog.pg_control_system()) AS "
   (SELECT coalesce(pg_catalog.jsonb_agg(pg_catalog.to_jsonb(s)
       || pg_catalog.jsonb_build_object('physical_invalidation', ${physicalInvalidation})), '[]')::text
     FROM pg_catalog.pg_replication_slots s WHERE NOT s.temporary) AS slots,
-  pg_catalog.current_setting('synchronous_standby_names') AS setting,
-  ARRAY(SELECT coalesce(application_name, '') FROM pg_catalog.pg_stat_replication) AS streams`,
+  pg_catalog.current_setting('synchronous_standby_names') AS setting`,
     values: [],
     read: (rows) => {
-      const { systemIdentifier, inRecovery, end, timeline, slots, setting, streams } = oneRow(answerRow)(rows);
+      const { systemIdentifier, inRecovery, end, timeline, slots, setting } = oneRow(answerRow)(rows);
       if (inRecovery || end === null || timeline === null)
         return { systemIdentifier, answer: { standbyEnd: lsnOf(end) } };
       const found = rowsOf(slotRow)(JSON.parse(slots) as unknown[]);
@@ -71,7 +69,7 @@ SELECT (SELECT system_identifier::text FROM pg_catalog.pg_control_system()) AS "
           timeline: Number.parseInt(timeline, 16),
           end: lsnOf(end) ?? 0n,
           ...ofBothTypes(found),
-          ...(setting.trim() === '' ? {} : { synchronous: { setting, streams } }),
+          ...(setting.trim() === '' ? {} : { synchronousStandbyNames: setting }),
         },
       };
     },

@@ -83,21 +83,16 @@ const remoteSlotsProblem = (view: View) => plan(view).problems.find(({ code }) =
 const verdictOf = (view: View) => later(view, 100).verdicts.find(({ slot }) => slot === 'orders')?.verdict;
 
 describe('the leader of a standby cluster with follow_slots', () => {
-  test.for<[string, string[], boolean]>([
-    ['beta', ['beta', 'other'], true],
-    ['BETA, other', [], true],
-    ['ANY 2 (*)', ['beta', 'other'], true],
-    ['ANY 1 (*)', ['beta', 'other'], false],
-    ['other, beta', ['beta', 'other'], false],
-    ['other', ['beta'], false],
-  ])(
-    'knows whether its restart stops remote commits with the list "%s" and the streams %j',
-    ([setting, streams, stops]) => {
-      const muchToReplay = { redoLsn: 0n, receivedLsn: 65n * mebibyte };
-      const view = leading(heard(read([orders], { synchronous: { setting, streams } })), { look: muchToReplay });
-      expect(wouldPauseCommits(view, view.local.look!)).toBe(stops);
-    },
-  );
+  test.for<[string, boolean]>([
+    ['beta', true],
+    ['other, BETA', true],
+    ['ANY 1 (*)', true],
+    ['other', false],
+  ])('knows whether its restart may stop remote commits with the list "%s"', ([synchronousStandbyNames, stops]) => {
+    const muchToReplay = { redoLsn: 0n, receivedLsn: 65n * mebibyte };
+    const view = leading(heard(read([orders], { synchronousStandbyNames })), { look: muchToReplay });
+    expect(wouldPauseCommits(view, view.local.look!)).toBe(stops);
+  });
 
   test('does not know whether its restart stops remote commits without a current answer', () => {
     const look = { redoLsn: 0n, receivedLsn: 65n * mebibyte };
