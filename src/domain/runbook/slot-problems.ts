@@ -148,7 +148,13 @@ export const slotProblems = {
   short_idle_timeout: {
     means:
       '`idle_replication_slot_timeout` is less than five minutes. A failover can keep a consumer away for longer, and the next checkpoint then invalidates its slot.',
-    toDo: (site) => setParameter(site, 'idle_replication_slot_timeout', '1d', 'reload'),
+    toDo: (site) => {
+      const name = 'idle_replication_slot_timeout';
+      const lengthen = setParameter(site, name, '1d', 'reload');
+      // The cluster configuration reaches every member, also those that have no timeout, and does not override ALTER SYSTEM.
+      const isForAll = (site.mode === 'manage' || site.mode === 'beside') && !site.forbidsAlterSystem;
+      return isForAll ? hint`${step.resetSystem(site.member, name)}. If the warning stays, ${lengthen}` : lengthen;
+    },
     also: 'Any value is suitable that exceeds the longest consumer outage that you want to survive, and so is 0.',
   },
   slot_retains_wal: {
@@ -249,7 +255,10 @@ export const slotProblems = {
     },
     inShort: 'let that standby restart, as `slotkeeper explain restart_stops_commits` describes',
     over: slotsSayReady,
-    details: ['`failover_slots.restart: allow` ends this check for all later slots too, until you remove the setting.'],
+    details: [
+      '`failover_slots.restart: allow` ends this check for all later slots too, until you remove the setting.',
+      "A standby cluster's leader waits whenever the remote primary's `synchronous_standby_names` includes it, because it cannot see whether another standby there confirms commits.",
+    ],
   },
   consumer_on_standby: {
     means:

@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { problemsOf } from '../../../../src/agent/plan/problems.ts';
+import { textOf } from '../../../../src/domain/hints/hint.ts';
+import { hints } from '../../../../src/domain/runbook/problems.ts';
 import type { ServerLook } from '../../../../src/domain/server.ts';
 import { templateName } from '../../../../src/domain/template.ts';
+import { siteOf } from '../../../../src/turn/site.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aConfig, actionsOf, after, done, later } from '../../../support/situations.ts';
 import { aLogicalSlot, aPhysicalSlot, aPosition, aPrimaryLook, aStandbyLook, aView } from '../../../support/turns.ts';
@@ -62,4 +65,11 @@ test.for<[string, number, string, boolean]>([
 ])('a timeout of %s is reported if a failover could outlast it', ([, idleSlotTimeoutMs, name, isReported]) => {
   const view = standby([aLogicalSlot({ name })], { settings: { ...settings, idleSlotTimeoutMs } });
   expect(problemsOf(view).some(({ code }) => code === 'short_idle_timeout')).toBe(isReported);
+});
+
+test('on a managed server the hint removes an ALTER SYSTEM before it changes the timeout of every member', () => {
+  const view = standby([aLogicalSlot()]);
+  const managed = { ...siteOf(view), mode: 'manage' } as const;
+  expect(textOf(hints.short_idle_timeout(managed))).toMatch(/ALTER SYSTEM RESET.*If the warning stays.*edit-config/);
+  expect(textOf(hints.short_idle_timeout(siteOf(view)))).not.toContain('RESET');
 });
