@@ -108,7 +108,7 @@ async function rejoinOn(host: Host, options: RejoinOptions, terminal: Terminal):
   if ((await namesIn(work.place.walSpool)).length > 0)
     terminal.err(`slotkeeper: warning: ${work.place.walSpool} holds WAL that this server had not archived`);
   const slots = await slotsOnceVerified(host, primary);
-  if ((await host.ports.server.look(host.stop)).replayPaused)
+  if ((await untilStreaming(host, primary, settings.primary_slot_name)).replayPaused)
     throw new Error(`${name} receives WAL, but its replay is paused; slotkeeper status says what to do`);
   say(
     slots === null

@@ -5,6 +5,7 @@ import { lastComplaint } from '../../../postgres/control/last-complaint.ts';
 import { pause } from '../../../postgres/control/pause.ts';
 import { runningPostmaster } from '../../../postgres/files/data-directory.ts';
 import { childrenOf, commandLineOf } from '../../../process/process-table.ts';
+import { readIntent } from '../../../slots/postgres/copy/copy-staging.ts';
 import type { Host } from '../../host/host-command.ts';
 import { isStreaming, onPrimary, type Primary } from './primary.ts';
 
@@ -12,22 +13,23 @@ const pollMs = 100;
 /** A standby tries to connect every five seconds by default. */
 const withoutProgressMs = 30_000;
 
-/** Resolves when both servers report the stream. Throws if the local one exits, or neither replays nor receives WAL. */
-export async function untilStreaming(host: Host, primary: Primary, slot: string): Promise<void> {
+/** Resolves to the local poll once both servers report the stream. Throws if the local one exits, or neither replays nor receives WAL. */
+export async function untilStreaming(host: Host, primary: Primary, slot: string): Promise<ServerLook> {
   const { work, ports, stop } = host;
   const { clock } = work.settings;
   let progress = { sign: '', atMs: clock.monotonicMs() };
   for (;;) {
     const postmaster = await runningPostmaster(work.place.directory);
-    if (postmaster === null) throw new Error(`the server has exited: ${await complaintOf(host)}`);
+    if (postmaster === null && (await hasExited(host)))
+      throw new Error(`the server has exited: ${await complaintOf(host)}`);
     const look = await ports.server.look(stop).catch(describeError);
     if (typeof look !== 'string' && look.role === 'primary')
       throw new Error(`the server has been promoted beside ${primary.name}; stop it at once, and see its log`);
     if (typeof look !== 'string' && receivesFrom(look, primary)) {
-      if (await onPrimary(host, primary.address, (connection) => connection.run(isStreaming(slot), stop))) return;
+      if (await onPrimary(host, primary.address, (connection) => connection.run(isStreaming(slot), stop))) return look;
     }
     // The titles of these processes name the WAL at which they are, also before the server accepts connections.
-    const titles = childrenOf(postmaster).map(({ pid }) => commandLineOf(pid));
+    const titles = (postmaster === null ? [] : childrenOf(postmaster)).map(({ pid }) => commandLineOf(pid));
     const sign = titles.filter((title) => /startup +recovering|walreceiver +streaming/.test(title)).join();
     if (sign !== '' && sign !== progress.sign) progress = { sign, atMs: clock.monotonicMs() };
     if (clock.monotonicMs() - progress.atMs >= withoutProgressMs) {
@@ -37,6 +39,12 @@ export async function untilStreaming(host: Host, primary: Primary, slot: string)
     stop.throwIfAborted();
     await pause(clock, pollMs, stop);
   }
+}
+
+/** The agent restarts the server for a file copy as soon as it streams, and deletes its intent only after the start. */
+async function hasExited({ config, work }: Host): Promise<boolean> {
+  const { directory } = work.place;
+  return (await readIntent(directory, config.name)) === null && (await runningPostmaster(directory)) === null;
 }
 
 function receivesFrom(look: ServerLook, { address }: Primary): boolean {
