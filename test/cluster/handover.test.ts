@@ -118,20 +118,23 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       expect(await untilWhole(cluster())).toBe(leader.name);
     });
 
-    test("has a warning of doctor while an archiver's slot is undeclared, or a standby rejects the others", async () => {
-      const found = async (): Promise<readonly string[]> =>
-        (await doctorFindings(third.agent.configFile, 'next primary')).map((finding) => finding.found);
-      await whileArchiving(leader, () => expect.poll(found, waiting).toEqual([expect.stringMatching(/: archiver$/)]));
-      const hba = join(candidate.server.dataDir, 'pg_hba.conf');
-      const rules = await readFile(hba, 'utf8');
-      const load = async (text: string): Promise<void> => {
-        await writeFile(hba, text);
-        await candidate.server.query('select pg_reload_conf()');
-      };
-      onTestFinished(() => load(rules));
-      await load(`host replication all all reject\n${rules}`);
-      await expect.poll(found, waiting).toEqual([expect.stringContaining(`could not stream from ${candidate.name}`)]);
-    });
+    testWhere(!isCiSelection)(
+      "has a warning of doctor while an archiver's slot is undeclared, or a standby rejects the others",
+      async () => {
+        const found = async (): Promise<readonly string[]> =>
+          (await doctorFindings(third.agent.configFile, 'next primary')).map((finding) => finding.found);
+        await whileArchiving(leader, () => expect.poll(found, waiting).toEqual([expect.stringMatching(/: archiver$/)]));
+        const hba = join(candidate.server.dataDir, 'pg_hba.conf');
+        const rules = await readFile(hba, 'utf8');
+        const load = async (text: string): Promise<void> => {
+          await writeFile(hba, text);
+          await candidate.server.query('select pg_reload_conf()');
+        };
+        onTestFinished(() => load(rules));
+        await load(`host replication all all reject\n${rules}`);
+        await expect.poll(found, waiting).toEqual([expect.stringContaining(`could not stream from ${candidate.name}`)]);
+      },
+    );
 
     testWhere(!isCiSelection)('does not stop the primary for a dead candidate', async () => {
       const started = await startOf(leader);
@@ -168,21 +171,24 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       expect(await untilWhole(cluster())).toBe(candidate.name);
     });
 
-    test('does not wait for a hanging archive_command, and the WAL is archived later', async () => {
-      await writeFile(flag(leader, 'archive-hangs'), '');
-      const owed: string[] = [];
-      while (owed.length < 2) {
-        await leader.server.query('insert into beats default values');
-        const rows = await leader.server.query<{ name: string }>('select pg_walfile_name(pg_switch_wal()) as name');
-        owed.push(...rows.map(({ name }) => name));
-      }
-      expect(await switchOver()).toBeLessThan(20_000);
-      expect(await untilWhole(cluster())).toBe(candidate.name);
-      await rm(flag(leader, 'archive-hangs'));
-      await expect
-        .poll(() => readdir(leader.server.home), { timeout: timeoutMs })
-        .toEqual(expect.arrayContaining(owed));
-    });
+    testWhere(!isCiSelection)(
+      'does not wait for a hanging archive_command, and the WAL is archived later',
+      async () => {
+        await writeFile(flag(leader, 'archive-hangs'), '');
+        const owed: string[] = [];
+        while (owed.length < 2) {
+          await leader.server.query('insert into beats default values');
+          const rows = await leader.server.query<{ name: string }>('select pg_walfile_name(pg_switch_wal()) as name');
+          owed.push(...rows.map(({ name }) => name));
+        }
+        expect(await switchOver()).toBeLessThan(20_000);
+        expect(await untilWhole(cluster())).toBe(candidate.name);
+        await rm(flag(leader, 'archive-hangs'));
+        await expect
+          .poll(() => readdir(leader.server.home), { timeout: timeoutMs })
+          .toEqual(expect.arrayContaining(owed));
+      },
+    );
 
     test('by an agent that stops right after a restart waits for a standby to reconnect, but not for the archive', async () => {
       const restarted = await fetch(`${leader.agent.restUrl}/restart`, { method: 'POST', body: '{}' });
@@ -225,7 +231,7 @@ describe.each((await completePostgres()).slice(isCiSelection ? -1 : 0))(
       },
     );
 
-    test('is attempted once if pre_promote fails on the synchronous standby', async () => {
+    testWhere(!isCiSelection)('is attempted once if pre_promote fails on the synchronous standby', async () => {
       await slotkeeper(leader, 'edit-config', '--force', '--set', 'synchronous_mode=true');
       const [synchronous = ''] = await untilStandbysAreSynchronous(cluster());
       const other = synchronous === third.name ? candidate : third;

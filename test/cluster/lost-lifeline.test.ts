@@ -6,10 +6,12 @@ import { type SandboxMember, slotkeeperScript } from '../sandbox/cluster.ts';
 import { copyBuild } from '../support/build-copy.ts';
 import { timeoutMs, untilLeads, untilNoProblem, untilProblem } from '../support/cluster-state.ts';
 import { oneStandby, slotkeeper, useCluster } from '../support/cluster.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { lifelinesOf } from '../support/faults/faults.ts';
 import { followHint } from '../support/hints/follow.ts';
 import { completePostgres } from '../support/majors.ts';
 import { untilWhole } from '../support/managed-cluster.ts';
+import { testWhere } from '../support/where.ts';
 
 const [postgres] = await completePostgres();
 const folder = await mkdtemp(join(tmpdir(), 'lost-lifeline-'));
@@ -73,38 +75,43 @@ describe('a lifeline that does not work', { timeout: 4 * timeoutMs }, () => {
     expect(await next.agent.log()).toMatch(/the lifeline did not answer and was killed/i);
   });
 
-  test('that hangs with the agent leaves the primary running, and the standby does not take over', async () => {
-    const old = cluster().member(await untilWhole(cluster()));
-    const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');
-    const { pid } = old.agent.process();
-    const frozen = [pid, ...(await lifelinesOf(pid))];
-    for (const each of frozen) process.kill(each, 'SIGSTOP');
-    try {
-      await expect.poll(() => next.agent.log(), { timeout: timeoutMs }).toContain('still answers as a primary');
-      // The next agent starts its server without an upstream, and has never seen the leader's member key.
-      await next.agent.stop();
-      let logged = (await next.agent.log()).length;
-      await next.agent.start();
-      const newLog = async () => (await next.agent.log()).slice(logged);
-      await expect.poll(newLog, { timeout: timeoutMs }).toContain('still answers as a primary');
-      const status = () => slotkeeper(next, 'status').catch(String);
-      await expect.poll(status, { timeout: timeoutMs }).toContain(`The primary, ${old.name}, is running`);
-      expect(await next.server.isInRecovery()).toBe(true);
-      // In a smart shutdown the server rejects the next agent from the start, while an open session can still commit.
-      await next.agent.stop();
-      await old.server.withClient(async (client) => {
-        process.kill((await old.server.postmasterPid())!, 'SIGTERM');
-        await expect.poll(() => old.server.query('SELECT 1').catch(String), { timeout: timeoutMs }).toMatch(/shutting/);
-        logged = (await next.agent.log()).length;
+  testWhere(!isCiSelection)(
+    'that hangs with the agent leaves the primary running, and the standby does not take over',
+    async () => {
+      const old = cluster().member(await untilWhole(cluster()));
+      const next = cluster().member(old.name === 'alpha' ? 'beta' : 'alpha');
+      const { pid } = old.agent.process();
+      const frozen = [pid, ...(await lifelinesOf(pid))];
+      for (const each of frozen) process.kill(each, 'SIGSTOP');
+      try {
+        await expect.poll(() => next.agent.log(), { timeout: timeoutMs }).toContain('still answers as a primary');
+        // The next agent starts its server without an upstream, and has never seen the leader's member key.
+        await next.agent.stop();
+        let logged = (await next.agent.log()).length;
         await next.agent.start();
-        await expect.poll(newLog, { timeout: timeoutMs }).toMatch(/still answers as a primary|promoted/);
-        await client.query('CREATE TABLE written_in_shutdown ()');
+        const newLog = async () => (await next.agent.log()).slice(logged);
+        await expect.poll(newLog, { timeout: timeoutMs }).toContain('still answers as a primary');
+        const status = () => slotkeeper(next, 'status').catch(String);
+        await expect.poll(status, { timeout: timeoutMs }).toContain(`The primary, ${old.name}, is running`);
         expect(await next.server.isInRecovery()).toBe(true);
-      });
-      await old.server.kill();
-      await untilLeads(cluster(), next.name);
-    } finally {
-      for (const each of frozen) process.kill(each, 'SIGCONT');
-    }
-  });
+        // In a smart shutdown the server rejects the next agent from the start, while an open session can still commit.
+        await next.agent.stop();
+        await old.server.withClient(async (client) => {
+          process.kill((await old.server.postmasterPid())!, 'SIGTERM');
+          await expect
+            .poll(() => old.server.query('SELECT 1').catch(String), { timeout: timeoutMs })
+            .toMatch(/shutting/);
+          logged = (await next.agent.log()).length;
+          await next.agent.start();
+          await expect.poll(newLog, { timeout: timeoutMs }).toMatch(/still answers as a primary|promoted/);
+          await client.query('CREATE TABLE written_in_shutdown ()');
+          expect(await next.server.isInRecovery()).toBe(true);
+        });
+        await old.server.kill();
+        await untilLeads(cluster(), next.name);
+      } finally {
+        for (const each of frozen) process.kill(each, 'SIGCONT');
+      }
+    },
+  );
 });

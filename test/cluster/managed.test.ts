@@ -17,6 +17,7 @@ import { completePostgres } from '../support/majors.ts';
 import { untilWhole as untilClusterIsWhole, untilStandbysAreSynchronous } from '../support/managed-cluster.ts';
 import { rowsThrough } from '../support/rows-through.ts';
 import { refereeOf } from '../support/verdict/referee.ts';
+import { testWhere } from '../support/where.ts';
 
 interface Variant {
   readonly title: string;
@@ -256,7 +257,7 @@ describe.each(await variants())('$title', { timeout: 4 * timeoutMs }, ({ major, 
     expect(await startedAt(leader)).toBe(before);
   });
 
-  test('upgrade: each agent makes way for the next one, and no server is restarted', async () => {
+  testWhere(!isCiSelection)('upgrade: each agent makes way for the next one, and no server is restarted', async () => {
     const leader = await untilWhole();
     const standbys = [...cluster().members.keys()].filter((name) => name !== leader);
     const fromMs = performance.now();

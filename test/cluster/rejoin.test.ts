@@ -4,6 +4,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { emptyFolder, makeOwned, writeOwned } from '../sandbox/base-backup.ts';
 import { timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
 import { slotkeeper, twoStandbys, useCluster } from '../support/cluster.ts';
+import { isCiSelection } from '../support/extent.ts';
 import { editFile } from '../support/member-file.ts';
 import {
   type Application,
@@ -14,6 +15,7 @@ import {
   startApplication,
   switchOver,
 } from '../support/role-commands.ts';
+import { testWhere } from '../support/where.ts';
 
 describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, () => {
   const cluster = useCluster({ members: twoStandbys, major: 15 });
@@ -90,23 +92,26 @@ describe('demote and rejoin in the default mode', { timeout: 3 * timeoutMs }, ()
     expect(await slotkeeper(gamma, 'rejoin', '--force')).toContain('gamma streams from alpha');
   });
 
-  test('a rebuilt standby keeps its old data aside, and serves the idle slot after a switchover', async () => {
-    const { server } = member('gamma');
-    const before = await configurationOf(server);
-    expect(await slotkeeper(member('gamma'), 'rejoin', '--rebuild')).toContain('2 of 2 slots ready');
-    // Nothing on gamma includes that folder.
-    expect(await configurationOf(server)).toEqual({ ...before, 'conf.d/alpha.conf': expect.any(String) as string });
-    expect(await readdir(`${server.dataDir}.failed-1`)).toContain('PG_VERSION');
-    await untilReady(cluster(), applicationSlots, ['gamma'], 'alpha');
-    await switchOver(cluster(), 'alpha', 'gamma');
-    await application.untilMore(5);
-    await application.untilAllArrived();
-    await application.writer.stop();
-    const inserts = `select from pg_logical_slot_peek_binary_changes('idle', null, null, 'proto_version', '1', 'publication_names', 'orders') where get_byte(data, 0) = ascii('I')`;
-    expect((await server.query(inserts)).length).toBe((await server.query('select from orders')).length);
-  });
+  testWhere(!isCiSelection)(
+    'a rebuilt standby keeps its old data aside, and serves the idle slot after a switchover',
+    async () => {
+      const { server } = member('gamma');
+      const before = await configurationOf(server);
+      expect(await slotkeeper(member('gamma'), 'rejoin', '--rebuild')).toContain('2 of 2 slots ready');
+      // Nothing on gamma includes that folder.
+      expect(await configurationOf(server)).toEqual({ ...before, 'conf.d/alpha.conf': expect.any(String) as string });
+      expect(await readdir(`${server.dataDir}.failed-1`)).toContain('PG_VERSION');
+      await untilReady(cluster(), applicationSlots, ['gamma'], 'alpha');
+      await switchOver(cluster(), 'alpha', 'gamma');
+      await application.untilMore(5);
+      await application.untilAllArrived();
+      await application.writer.stop();
+      const inserts = `select from pg_logical_slot_peek_binary_changes('idle', null, null, 'proto_version', '1', 'publication_names', 'orders') where get_byte(data, 0) = ascii('I')`;
+      expect((await server.query(inserts)).length).toBe((await server.query('select from orders')).length);
+    },
+  );
 
-  test("a host without data does not stream under the primary's former name", async () => {
+  testWhere(!isCiSelection)("a host without data does not stream under the primary's former name", async () => {
     const primary = member('gamma').server;
     const { server } = member('beta');
     const [former] = await primary.query<{ primary_conninfo: string }>('show primary_conninfo');

@@ -11,6 +11,8 @@ import { findPostgres } from '../../sandbox/locate.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { copyOwned } from '../../support/backups/restored-server.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
+import { testWhere } from '../../support/where.ts';
 import { allowed, type ManagedMember, managedMember, upstreamOf } from './managed-members.ts';
 import { never } from './servers.ts';
 
@@ -196,37 +198,40 @@ describe('the archive after failovers', { timeout: 240_000 }, () => {
     expect(await histories()).toEqual([2, 3, 4, 5]);
   });
 
-  test('the timeline of a standby that was promoted by hand is reported until a switchover passes it', async () => {
-    const recoveryConf = { restore_command: restoreCommand() };
-    await three.query('alter system reset restore_command');
-    const stray = await managedMember(sandbox, postgres, 'stray', { recoveryConf });
-    const next = await managedMember(sandbox, postgres, 'next', { recoveryConf });
-    for (const member of [stray, next]) {
-      await member.server.clone(upstreamOf(three), three.url, never);
-      await member.server.start(member.plan(three, archiving()), null, never);
-    }
-    await write(three, stray, next);
-    // A standby that reads only the archive would follow the new timeline.
-    const streaming = "select 1 from pg_stat_wal_receiver where status = 'streaming'";
-    await eventually(async () => (await next.query(streaming)).length > 0, { what: 'next to stream' });
-    await stray.query('select pg_promote()');
-    await untilArchived('00000006.history');
-    await stray.server.stop('immediate', never);
-    await write(three, next);
-    await untilArchived(await write(three, next));
+  testWhere(!isCiSelection)(
+    'the timeline of a standby that was promoted by hand is reported until a switchover passes it',
+    async () => {
+      const recoveryConf = { restore_command: restoreCommand() };
+      await three.query('alter system reset restore_command');
+      const stray = await managedMember(sandbox, postgres, 'stray', { recoveryConf });
+      const next = await managedMember(sandbox, postgres, 'next', { recoveryConf });
+      for (const member of [stray, next]) {
+        await member.server.clone(upstreamOf(three), three.url, never);
+        await member.server.start(member.plan(three, archiving()), null, never);
+      }
+      await write(three, stray, next);
+      // A standby that reads only the archive would follow the new timeline.
+      const streaming = "select 1 from pg_stat_wal_receiver where status = 'streaming'";
+      await eventually(async () => (await next.query(streaming)).length > 0, { what: 'next to stream' });
+      await stray.query('select pg_promote()');
+      await untilArchived('00000006.history');
+      await stray.server.stop('immediate', never);
+      await write(three, next);
+      await untilArchived(await write(three, next));
 
-    const found = 'the archive contains 00000006.history, a timeline that forked off this one';
-    await expect(three.server.archiveWal(never)).rejects.toThrow(found);
-    await expect(next.server.restart(next.plan(three, archiving()), never)).rejects.toThrow(found);
-    await expect((await restore('misled')).run()).rejects.toThrow('Set recovery_target_timeline to 5');
+      const found = 'the archive contains 00000006.history, a timeline that forked off this one';
+      await expect(three.server.archiveWal(never)).rejects.toThrow(found);
+      await expect(next.server.restart(next.plan(three, archiving()), never)).rejects.toThrow(found);
+      await expect((await restore('misled')).run()).rejects.toThrow('Set recovery_target_timeline to 5');
 
-    await three.server.stop('fast', never, [next.name]);
-    await next.server.promote(13, 5, null, never);
-    await untilArchived(await write(next));
-    await next.server.archiveWal(never);
-    const { restored, run } = await restore('complete');
-    await run();
-    await restored.server.start(restored.plan(), 1, never);
-    expect(await rows(restored)).toBe(700);
-  });
+      await three.server.stop('fast', never, [next.name]);
+      await next.server.promote(13, 5, null, never);
+      await untilArchived(await write(next));
+      await next.server.archiveWal(never);
+      const { restored, run } = await restore('complete');
+      await run();
+      await restored.server.start(restored.plan(), 1, never);
+      expect(await rows(restored)).toBe(700);
+    },
+  );
 });

@@ -154,7 +154,7 @@ describe('instead of Patroni, and back', () => {
     await untilNoProblem();
   });
 
-  test('the leader dies under slotkeeper, and the consumer goes on', async () => {
+  testWhere(!isCiSelection)('the leader dies under slotkeeper, and the consumer goes on', async () => {
     const stage = await book.stage('a failover by slotkeeper', async () => {
       const leader = await untilWhole(cluster());
       await untilStandbysAreSynchronous(cluster());

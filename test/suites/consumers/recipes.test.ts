@@ -7,8 +7,10 @@ import { timeoutMs, untilReady } from '../../support/cluster-state.ts';
 import { longestQuietMs, type Following } from '../../support/consumers/following.ts';
 import { findRecipes, startConnect } from '../../support/consumers/recipes.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { untilStandbysAreSynchronous, untilWhole } from '../../support/managed-cluster.ts';
+import { testWhere } from '../../support/where.ts';
 
 const postgres = (await completePostgres())[0]!;
 const { recipes, leftOut } = await findRecipes(postgres.major);
@@ -106,11 +108,14 @@ describe('the recipes of docs/consumers.md', { timeout: 5 * timeoutMs }, () => {
     await agent.start();
   });
 
-  test('a switchover: every consumer goes on with the next one, and nothing is missing', async () => {
-    const old = await untilSafe();
-    await measure('Switchover', () => slotkeeper(cluster().member(old), 'switchover', '--force'));
-    expect(await untilWhole(cluster())).not.toBe(old);
-  });
+  testWhere(!isCiSelection)(
+    'a switchover: every consumer goes on with the next one, and nothing is missing',
+    async () => {
+      const old = await untilSafe();
+      await measure('Switchover', () => slotkeeper(cluster().member(old), 'switchover', '--force'));
+      expect(await untilWhole(cluster())).not.toBe(old);
+    },
+  );
 
   test('slotkeeper subscriptions finds nothing to redirect', async () => {
     const [member] = cluster().members.values();

@@ -1,6 +1,6 @@
 import { test } from 'vitest';
 import { type Route, expectSameOutput } from '../../support/differential/routes.ts';
-import { isCiSelection } from '../../support/extent.ts';
+import { oneInCi } from '../../support/extent.ts';
 
 /**
  * The routes that need this suite most. The cluster suite has failovers with file copies, templates, a returning primary and a
@@ -13,8 +13,8 @@ const routes: readonly [Route, number, number][] = [
   ['clone', 15, 6],
 ];
 
-// The suite integration has restores and clones too.
-test.each(isCiSelection ? routes.slice(0, 2) : routes)(
+// CI has PostgreSQL's own copies in cluster/failovers, and restores and clones in the suite integration.
+test.each(oneInCi('first', routes))(
   '%s on PostgreSQL %i, seed %i: a ready copy decodes like the original',
   (route, major, seed) => expectSameOutput(route, major, seed, { drills: route === 'native' }),
 );

@@ -4,10 +4,12 @@ import type { SandboxMember } from '../../sandbox/cluster.ts';
 import { timeoutMs, untilLeads, untilReady, untilSlots } from '../../support/cluster-state.ts';
 import { memberSlots, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { findingsOn, followHint, outputOf } from '../../support/hints/follow.ts';
 import { untilLost } from '../../support/hints/observed.ts';
 import { untilProtected } from '../../support/hints/protected.ts';
 import { markRow, onlyPrimary, orders, runningPrimaries } from '../../support/hints/rows.ts';
+import { testWhere } from '../../support/where.ts';
 
 describe('the advice of the ranking, with ha: observe', () => {
   const cluster = useCluster({ major: 17, members: twoStandbys });
@@ -96,29 +98,32 @@ describe('the advice of the ranking, with ha: observe', () => {
     await primary.server.untilReplayed(standby.server);
   });
 
-  test('a slot that is invalidated only on the primary is recovered from its last copy', async () => {
-    const primary = await onlyPrimary(cluster());
-    const standby = member(primary.name === 'beta' ? 'gamma' : 'beta');
-    await untilProtected(cluster(), primary.name, standby.name);
-    await markRow(cluster());
-    await primary.server.alterSystem({ max_slot_wal_keep_size: '32MB', wal_keep_size: '0' });
-    await eventually(
-      async () => {
-        await primary.server.query('select pg_switch_wal()');
-        await markRow(cluster());
-        await standby.server.untilReplayed(primary.server);
-        await primary.server.query('checkpoint');
-        const lost = `select from pg_replication_slots where slot_name = 'orders' and wal_status = 'lost'`;
-        return (await primary.server.query(lost)).length > 0;
-      },
-      { what: 'the invalidation of orders', timeoutMs },
-    );
-    await primary.server.alterSystem({ max_slot_wal_keep_size: null, wal_keep_size: null });
-    // `followHint` also checks that the slot delivers every marked row.
-    await followHint(cluster(), { steps: ['demote', 'promote'], at: standby.name, subject: 'lost slot' });
-    await untilLeads(cluster(), standby.name);
-    expect(unacknowledgedLosses(await cluster().read())).toEqual([]);
-    await followHint(cluster(), { steps: ['rejoin'], at: primary.name, subject: 'server', found: /^cannot query/ });
-    await untilProtected(cluster(), standby.name, primary.name);
-  });
+  testWhere(!isCiSelection)(
+    'a slot that is invalidated only on the primary is recovered from its last copy',
+    async () => {
+      const primary = await onlyPrimary(cluster());
+      const standby = member(primary.name === 'beta' ? 'gamma' : 'beta');
+      await untilProtected(cluster(), primary.name, standby.name);
+      await markRow(cluster());
+      await primary.server.alterSystem({ max_slot_wal_keep_size: '32MB', wal_keep_size: '0' });
+      await eventually(
+        async () => {
+          await primary.server.query('select pg_switch_wal()');
+          await markRow(cluster());
+          await standby.server.untilReplayed(primary.server);
+          await primary.server.query('checkpoint');
+          const lost = `select from pg_replication_slots where slot_name = 'orders' and wal_status = 'lost'`;
+          return (await primary.server.query(lost)).length > 0;
+        },
+        { what: 'the invalidation of orders', timeoutMs },
+      );
+      await primary.server.alterSystem({ max_slot_wal_keep_size: null, wal_keep_size: null });
+      // `followHint` also checks that the slot delivers every marked row.
+      await followHint(cluster(), { steps: ['demote', 'promote'], at: standby.name, subject: 'lost slot' });
+      await untilLeads(cluster(), standby.name);
+      expect(unacknowledgedLosses(await cluster().read())).toEqual([]);
+      await followHint(cluster(), { steps: ['rejoin'], at: primary.name, subject: 'server', found: /^cannot query/ });
+      await untilProtected(cluster(), standby.name, primary.name);
+    },
+  );
 });

@@ -4,9 +4,11 @@ import { leaderName } from '../../../src/domain/cluster.ts';
 import { timeoutMs } from '../../support/cluster-state.ts';
 import { twoStandbys, useCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { isCiSelection } from '../../support/extent.ts';
 import { completePostgres } from '../../support/majors.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
 import { editFile } from '../../support/member-file.ts';
+import { testWhere } from '../../support/where.ts';
 import { openBrowser, openPage, type WatchedPage } from './browser.ts';
 
 const [postgres] = await completePostgres();
@@ -88,7 +90,7 @@ describe('a cluster that slotkeeper leads', { timeout: 4 * timeoutMs }, () => {
     );
   });
 
-  test('shows within seconds that the leader was killed, and who took over', async () => {
+  testWhere(!isCiSelection)('shows within seconds that the leader was killed, and who took over', async () => {
     const old = cluster().member(leader);
     const isOwn = old.agent.restUrl === new URL(shown.page.url()).origin;
     if (isOwn) {

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { eventually } from '../../support/eventually.ts';
 import { isCiSelection } from '../../support/extent.ts';
 import { nowWallMs } from '../../support/turns.ts';
+import { testWhere } from '../../support/where.ts';
 import { openBrowser, openPage, views, type WatchedPage } from './browser.ts';
 import { layoutFlaws } from './layout.ts';
 import { servePage, type ServedPage } from './serve.ts';
@@ -156,21 +157,24 @@ test('says that it is old when the agent does not answer any more', async () => 
   expect(await page.title()).toBe('shop: no answer');
 });
 
-test('an event is one line until it is opened, and stays open when the next one arrives', async () => {
-  const { page, served, picture } = await look(consumerGone);
-  await picture('a consumer is gone');
-  const event = page.locator('#events li', { hasText: 'no route to host' });
-  const closed = (await event.boundingBox())!;
-  expect(closed.height).toBeLessThan(30);
-  expect(closed.width).toBeGreaterThan(1_300);
-  await event.locator('summary').click();
-  expect((await event.locator('summary').boundingBox())!.height).toBeGreaterThan(40);
-  served.show({ ...consumerGone, events: [{ kind: 'member_joined', member: 'node9', isEcho: false }] });
-  await expectText(page.locator('#events'), 'node9');
-  expect(await event.innerText()).toContain('Event: consul_unreachable');
-});
+testWhere(!isCiSelection)(
+  'an event is one line until it is opened, and stays open when the next one arrives',
+  async () => {
+    const { page, served, picture } = await look(consumerGone);
+    await picture('a consumer is gone');
+    const event = page.locator('#events li', { hasText: 'no route to host' });
+    const closed = (await event.boundingBox())!;
+    expect(closed.height).toBeLessThan(30);
+    expect(closed.width).toBeGreaterThan(1_300);
+    await event.locator('summary').click();
+    expect((await event.locator('summary').boundingBox())!.height).toBeGreaterThan(40);
+    served.show({ ...consumerGone, events: [{ kind: 'member_joined', member: 'node9', isEcho: false }] });
+    await expectText(page.locator('#events'), 'node9');
+    expect(await event.innerText()).toContain('Event: consul_unreachable');
+  },
+);
 
-test('can be read without its script', async () => {
+testWhere(!isCiSelection)('can be read without its script', async () => {
   const served = await servePage(states.healthy);
   const context = await browser.newContext({ javaScriptEnabled: false });
   onTestFinished(async () => {
