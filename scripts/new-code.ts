@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { lstatSync } from 'node:fs';
 
 /** A commit on which `npm run check` has passed. */
-const checked = '9518de9d';
+const checked = '1928c1c5';
 
 const rules = ['eslint.config.js', 'tsconfig.json', '.prettierrc.json', 'package-lock.json'];
 
