@@ -1,9 +1,12 @@
 import { describeError } from '../../../base/errors.ts';
+import { isPast, type Lsn } from '../../../domain/lsn.ts';
 import { senderOf, type ServerLook } from '../../../domain/server.ts';
 import { isSameHost } from '../../../domain/url.ts';
+import type { Statement } from '../../../postgres/connection/statement.ts';
 import { lastComplaint } from '../../../postgres/control/last-complaint.ts';
 import { pause } from '../../../postgres/control/pause.ts';
 import { runningPostmaster } from '../../../postgres/files/data-directory.ts';
+import { writeRecord } from '../../../postgres/sql/write-record.ts';
 import { childrenOf, commandLineOf } from '../../../process/process-table.ts';
 import { readIntent } from '../../../slots/postgres/copy/copy-staging.ts';
 import type { Host } from '../../host/host-command.ts';
@@ -13,11 +16,17 @@ const pollMs = 100;
 /** A standby tries to connect every five seconds by default. */
 const withoutProgressMs = 30_000;
 
-/** Resolves to the local poll once both servers report the stream. Throws if the local one exits, or neither replays nor receives WAL. */
+/**
+ * Resolves to the local poll once both servers report the stream, and new WAL has arrived: they also report one that hangs. Throws if
+ * the local server exits, or neither replays nor receives WAL.
+ */
 export async function untilStreaming(host: Host, primary: Primary, slot: string): Promise<ServerLook> {
   const { work, ports, stop } = host;
   const { clock } = work.settings;
+  const ask = <Result>(statement: Statement<Result>): Promise<Result> =>
+    onPrimary(host, primary.address, (connection) => connection.run(statement, stop));
   let progress = { sign: '', atMs: clock.monotonicMs() };
+  let beforeRecord: Lsn | null = null;
   for (;;) {
     const postmaster = await runningPostmaster(work.place.directory);
     if (postmaster === null && (await hasExited(host)))
@@ -26,7 +35,8 @@ export async function untilStreaming(host: Host, primary: Primary, slot: string)
     if (typeof look !== 'string' && look.role === 'primary')
       throw new Error(`the server has been promoted beside ${primary.name}; stop it at once, and see its log`);
     if (typeof look !== 'string' && receivesFrom(look, primary)) {
-      if (await onPrimary(host, primary.address, (connection) => connection.run(isStreaming(slot), stop))) return look;
+      beforeRecord ??= await ask(writeRecord());
+      if (isPast(look.receivedLsn, beforeRecord) && (await ask(isStreaming(slot)))) return look;
     }
     // The titles of these processes name the WAL at which they are, also before the server accepts connections.
     const titles = (postmaster === null ? [] : childrenOf(postmaster)).map(({ pid }) => commandLineOf(pid));

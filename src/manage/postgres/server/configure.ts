@@ -7,6 +7,7 @@ import { postmasterPid, reloadPostmaster } from '../../../postgres/files/data-di
 import { exists } from '../../../postgres/files/exists.ts';
 import { isStandbyOnDisk, markPrimary, unmarkPrimary } from '../../../postgres/files/recovery-signal.ts';
 import { ServerError } from '../../../postgres/port.ts';
+import { writeRecord } from '../../../postgres/sql/write-record.ts';
 import { saveStartEnvironment } from '../conf/kept-environment.ts';
 import { connectOrBorrow, majorOf } from '../conf/own-server.ts';
 import { writePgpass } from '../conf/pgpass.ts';
@@ -19,7 +20,7 @@ import { refreshUpstream } from '../conf/upstream-conf.ts';
 import { controlText } from '../data/inspect.ts';
 import { forgetLayout } from '../data/kept-layout.ts';
 import { unmark } from '../data/unfinished.ts';
-import { configurationRead, pendingRestart, writeRecord } from '../sql/recovery-state.ts';
+import { configurationRead, pendingRestart } from '../sql/recovery-state.ts';
 import { revertedBecause } from './fallback.ts';
 
 /** The longest wait for a reload, which normally reaches new connections within milliseconds. */

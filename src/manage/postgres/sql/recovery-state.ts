@@ -32,14 +32,6 @@ FROM pg_catalog.pg_control_checkpoint()`,
   };
 }
 
-/**
- * Writes the commit record of a transaction that has changed nothing: a few dozen bytes. Such a commit does not wait
- * for synchronous standbys.
- */
-export function writeRecord(): Statement<null> {
-  return { verb: 'write a WAL record', text: 'SELECT pg_catalog.txid_current()', values: [], read: nothing };
-}
-
 /** When the configuration was last read, as the backend knows from its postmaster. */
 export function configurationRead(): Statement<string> {
   return {
