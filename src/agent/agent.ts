@@ -22,6 +22,7 @@ import { awaitsSuccessor, successorsAtExit } from '../manage/plan/successors.ts'
 import { owesWriteBack } from '../manage/plan/write-back.ts';
 import { guardOf } from '../manage/view/write-guard.ts';
 import { obstacleAtStop } from '../slots/plan/copy.ts';
+import { neededSpares } from '../slots/view/commit-pause.ts';
 import { owesPromotion } from '../slots/plan/slot-history.ts';
 import { isAdvance } from '../slots/view/advances.ts';
 import { type Observation, partsOf } from '../turn/observation.ts';
@@ -120,6 +121,7 @@ function perform(
     service,
     clock,
     stopObstacle: () => obstacleAtStop(latest()),
+    neededSpares: () => neededSpares(latest()),
   });
   return lanes(turns$.pipe(map((turn) => turn.plan.actions)), {
     laneOf,

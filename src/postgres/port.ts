@@ -3,9 +3,13 @@ import type { CopyRequest, CopyResult, Ledger, TimelineSwitch } from '../domain/
 import type { Lsn } from '../domain/lsn.ts';
 import type { FeedbackMode, Glance, Role, ServerLook, ServerTrouble, SettingChange } from '../domain/server.ts';
 import type { CatchUp, DeclaredSlot, SlotPosition } from '../domain/slot.ts';
+import type { Spares } from '../domain/spare-standbys.ts';
 import type { NewerFormat } from '../domain/stored-format.ts';
 import type { SkipWarning, SkipWindow, TimelineRange, WalReserve } from '../domain/wal-skip.ts';
 import type { ServerMonitor } from './monitor-port.ts';
+
+/** `requireSpares` throws unless those standbys confirm new WAL on the primary within seconds. */
+export type ConfirmStop = (requireSpares: (spares: Spares) => Promise<void>) => Promise<void>;
 
 /**
  * The PostgreSQL server beside the agent. `slots/postgres/local-server.ts` is the real one; the simulator has its own.
@@ -124,7 +128,7 @@ export interface LocalServer {
    * stopped when none can. A crash at any point leaves each slot either as it was or complete, and `copyWasInterrupted` true.
    * `confirmStop` is called right before the stop. If it throws, the copy is undone and the server keeps running.
    */
-  copySlots(request: CopyRequest, signal: AbortSignal, confirmStop?: () => Promise<void>): Promise<CopyResult>;
+  copySlots(request: CopyRequest, signal: AbortSignal, confirmStop?: ConfirmStop): Promise<CopyResult>;
   /**
    * What a primary has saved of the slots of its `last` poll; null = it has not shut down cleanly. Absent = the data directory is
    * not visible.

@@ -10,6 +10,7 @@ import { writeBack } from '../../consul/write-back.ts';
 import type { ActionKind, ActionOf, ResultOf, Written } from '../../domain/action.ts';
 import type { Lsn } from '../../domain/lsn.ts';
 import { type Reason, sentenceOf } from '../../domain/reason.ts';
+import type { Spares } from '../../domain/spare-standbys.ts';
 import { templatePlugin } from '../../domain/template.ts';
 import { askOthers } from '../../manage/act/failsafe.ts';
 import { reportOrThrow } from '../../manage/postgres/conf/settings-error.ts';
@@ -36,6 +37,8 @@ export interface ExecutorDeps {
   readonly clock: Clock;
   /** Why a prepared file copy may not stop the server now; null = it may. */
   readonly stopObstacle: () => Reason | null;
+  /** Null = commits can do without this server, or its restart is short or allowed. */
+  readonly neededSpares: () => Spares | null;
 }
 
 /** Consul refused a transaction, so nothing has changed. The lock or an index differs from the view, or the session is gone. */
@@ -60,6 +63,7 @@ export function createExecutors({
   service,
   clock,
   stopObstacle,
+  neededSpares,
 }: ExecutorDeps): Executors {
   const transact = async (operations: readonly TxnOperation[], key: string, signal: AbortSignal): Promise<Written> => {
     const result = await consul.transact(operations, signal);
@@ -174,7 +178,9 @@ export function createExecutors({
       const requireTurn = (): Promise<Written> =>
         transact([{ verb: 'check-session', key: keys.restartTurn, session }], keys.restartTurn, signal);
       await requireTurn();
-      return server.copySlots(request, signal, async () => {
+      return server.copySlots(request, signal, async (requireSpares) => {
+        const spares = neededSpares();
+        if (spares !== null) await requireSpares(spares);
         await requireTurn();
         const obstacle = stopObstacle();
         if (obstacle !== null) throw new Error(`the server was not stopped: ${sentenceOf(obstacle)}`);

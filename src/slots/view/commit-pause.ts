@@ -6,13 +6,15 @@
 import { leaderHasNoSpare, leaderReportsStandbys, roleOnPrimary, standbysUnder } from '../../cluster/sync.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
 import { listsStandby } from '../../domain/commit-rule.ts';
+import type { DynamicConfig } from '../../domain/config.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import type { Spares } from '../../domain/spare-standbys.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, ownUpstream } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { awaitedStandbys } from './awaited-standbys.ts';
 import { validAnswer } from './remote-slots.ts';
-import { standbyClusterOf } from './standby-cluster.ts';
+import { followsRemoteSlots, standbyClusterOf } from './standby-cluster.ts';
 
 /** About as much as a server replays in a second. */
 const shortReplayBytes = 64n * 1_024n * 1_024n;
@@ -32,16 +34,37 @@ export function wouldPauseCommits(view: View, look: ServerLook): boolean | null 
   const { name } = view.self;
   if (leaderName(keys) === name) return remotePrimaryNeeds(view, look);
   if (!leaderReportsStandbys(keys)) return null;
-  const tags = keys.members.get(name)?.value?.tags;
-  if (tags?.nostream === true || (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys)) return false;
+  const spares = sparesOf(view, look, keys, config);
+  if (spares === null) return false;
   const hasNoSpare = leaderHasNoSpare(keys);
-  const { synchronousMode, synchronousModeStrict } = config.lead;
-  const isStrict = mandateOf(view.self).runsServer && synchronousMode && synchronousModeStrict;
   // A standby has no role during a break of its stream, although commits wait for it.
-  if (!isStrict) return hasNoSpare && roleOnPrimary(keys, name) !== 'async';
-  if (standbyClusterOf(view) !== null || tags?.nosync === true) return false;
+  if (spares.kind === 'listed') return hasNoSpare && roleOnPrimary(keys, name) !== 'async';
   // Only the leader knows whether a standby that streams has caught up, and lags little enough.
-  return !hasSuccessor(keys, name) || (hasNoSpare && !isAnotherListedInstead(keys, name));
+  return spares.names.length === 0 || (hasNoSpare && !isAnotherListedInstead(keys, name));
+}
+
+/** The leader reports only known faults of a spare, so the copy asks the primary for evidence. Null = it needs none. */
+export function neededSpares(view: View): Spares | null {
+  const config = configOf(view);
+  const { keys } = view.consul;
+  const { look } = view.local;
+  if (config?.failoverSlots.restart !== null || keys === null || look === null || !replaysLong(look)) return null;
+  const { synchronousMode, synchronousModeStrict } = config.lead;
+  // The leader then takes a stopped standby out of the list.
+  const isReleased = mandateOf(view.self).runsServer && synchronousMode && !synchronousModeStrict;
+  return isReleased || followsRemoteSlots(view) ? null : sparesOf(view, look, keys, config);
+}
+
+/** Who would confirm commits in place of this standby; null = they never wait for it. */
+function sparesOf(view: View, look: ServerLook, keys: ClusterKeys, { lead }: DynamicConfig): Spares | null {
+  const { name } = view.self;
+  const tags = keys.members.get(name)?.value?.tags;
+  const isCascade = (ownUpstream(view) ?? leaderName(keys)) !== leaderName(keys);
+  if (isCascade || tags?.nostream === true) return null;
+  const isStrict = mandateOf(view.self).runsServer && lead.synchronousMode && lead.synchronousModeStrict;
+  if (!isStrict) return { kind: 'listed', ownSlot: look.settings.primarySlotName };
+  if (standbyClusterOf(view) !== null || tags?.nosync === true) return null;
+  return { kind: 'members', names: successorsOf(keys, name) };
 }
 
 /**
@@ -64,10 +87,11 @@ function replaysLong({ redoLsn, receivedLsn, settings }: ServerLook): boolean {
   return redoLsn !== undefined && receivedLsn !== null && receivedLsn - redoLsn > shortReplayBytes;
 }
 
-/** Whether another standby streams that `synchronous_mode` may choose. A leader of an earlier release reports nothing about spares. */
-function hasSuccessor(keys: ClusterKeys, self: string): boolean {
-  return [...keys.members].some(([name, { session, value }]) => {
+/** The other standbys that stream, and that `synchronous_mode` may choose. A leader of an earlier release reports nothing about spares. */
+function successorsOf(keys: ClusterKeys, self: string): readonly string[] {
+  const successors = [...keys.members].filter(([name, { session, value }]) => {
     if (name === self || session === null || value?.state !== 'running' || value.tags.nosync) return false;
     return value.replicationState === 'streaming' && value.extras?.upstream === leaderName(keys);
   });
+  return successors.map(([name]) => name);
 }

@@ -12,6 +12,7 @@ import { createLooker } from '../look/looker.ts';
 import { type CopyPreparation, prepareCopy } from './copy-preparation.ts';
 import { clearStaging, placedSlots, readIntent } from './copy-staging.ts';
 import { type CopyPlace, finishInterrupted, releasePins, runCopy } from './copy.ts';
+import { requireSpares } from './require-spares.ts';
 
 const pauseMs = 25;
 
@@ -93,7 +94,9 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
         });
         // Without a slot to put in place, the restart is not worth it.
         if (work.slots.length === 0) return { copied: [], skipped, downMs: 0 };
-        const result = await runCopy({ ...where, confirmStop }, work, signal);
+        const confirm = async (): Promise<void> =>
+          confirmStop?.((spares) => requireSpares(settings, request.primaryUrl, spares, signal));
+        const result = await runCopy({ ...where, confirmStop: confirm }, work, signal);
         await access.remember(result.copied);
         await clearStaging(where.directory);
         return { ...result, skipped: [...skipped, ...result.skipped] };

@@ -35,6 +35,7 @@ function leader() {
     member: 'alpha',
     clock: systemClock,
     stopObstacle: () => null,
+    neededSpares: () => null,
     service: agentSettings('alpha', {}).service,
   };
   const opened: string[] = [];

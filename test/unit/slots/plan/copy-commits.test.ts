@@ -4,7 +4,7 @@ import type { Member, MemberExtras } from '../../../../src/domain/cluster.ts';
 import { hints } from '../../../../src/domain/runbook/problems.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
 import { withoutOtherReplica } from '../../../../src/slots/plan/other-replica.ts';
-import { wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
+import { neededSpares, wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { longMissing, none, oursTurn, ready } from '../../../support/copy-situations.ts';
 import { aConfig, holdOf, kindsOf } from '../../../support/situations.ts';
@@ -219,6 +219,16 @@ describe('while the other standby has been missing for long', () => {
       ['the operator allows restarts', alone('sync', { config: aConfig({}, { restart: 'allow' }) })],
     ])('a standby with much to replay may restart if %s', ([, view]) => {
       expect(pauses(replaying(view, 1_000n))).toBe(false);
+    });
+
+    test.for<[string, View, unknown]>([
+      ['a list that is kept by hand', withCommitRole('sync', {}, []), { kind: 'listed', ownSlot: 'beta' }],
+      ['strict mode', withGamma({}), { kind: 'members', names: ['gamma'] }],
+      ['a synchronous_mode that is not strict', strict({ synchronousModeStrict: false }), null],
+      ['a standby cluster', strict({ standbyCluster: { host: 'far', followSlots: true } }), null],
+      ['a standby that never streams', withOwnTag(alone('sync'), 'nostream'), null],
+    ])('the standbys that must confirm WAL before the stop, with %s', ([, view, spares]) => {
+      expect(neededSpares(replaying(view, 65n))).toEqual(spares);
     });
   });
 });
