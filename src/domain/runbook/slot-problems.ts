@@ -150,12 +150,12 @@ export const slotProblems = {
       '`idle_replication_slot_timeout` is less than five minutes. A failover can keep a consumer away for longer, and the next checkpoint then invalidates its slot.',
     toDo: (site) => {
       const name = 'idle_replication_slot_timeout';
-      const lengthen = setParameter(site, name, '1d', 'reload');
-      // The cluster configuration reaches every member, also those that have no timeout, and does not override ALTER SYSTEM.
       const isForAll = (site.mode === 'manage' || site.mode === 'beside') && !site.forbidsAlterSystem;
-      return isForAll ? hint`${step.resetSystem(site.member, name)}. If the warning stays, ${lengthen}` : lengthen;
+      if (!isForAll) return setParameter(site, name, '1d', 'reload');
+      // The cluster configuration does not override ALTER SYSTEM. It reaches every member, so it must not introduce a timeout.
+      return hint`${step.resetSystem(site.member, name)}. If the warning stays, ${setParameter(site, name, '0', 'reload')}`;
     },
-    also: 'Any value is suitable that exceeds the longest consumer outage that you want to survive, and so is 0.',
+    also: 'Any value is suitable that exceeds the longest consumer outage that you want to survive, and so is 0, which turns the timeout off.',
   },
   slot_retains_wal: {
     means:
@@ -257,7 +257,8 @@ export const slotProblems = {
     over: slotsSayReady,
     details: [
       '`failover_slots.restart: allow` ends this check for all later slots too, until you remove the setting.',
-      "A standby cluster's leader waits whenever the remote primary's `synchronous_standby_names` includes it, because it cannot see whether another standby there confirms commits.",
+      'Right before the stop, the standby that would replace this one must confirm a new WAL record within 3 seconds. Otherwise the copy fails and is repeated later. Under `*`, a running base backup prevents it too.',
+      "A standby cluster's leader waits whenever the remote primary's `synchronous_standby_names` includes it, because it cannot see whether another standby there confirms commits. The first checkpoint then belongs on that remote primary.",
     ],
   },
   consumer_on_standby: {

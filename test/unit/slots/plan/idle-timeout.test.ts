@@ -67,9 +67,9 @@ test.for<[string, number, string, boolean]>([
   expect(problemsOf(view).some(({ code }) => code === 'short_idle_timeout')).toBe(isReported);
 });
 
-test('on a managed server the hint removes an ALTER SYSTEM before it changes the timeout of every member', () => {
+test('on a managed server the hint removes an ALTER SYSTEM before it turns the timeout off for every member', () => {
   const view = standby([aLogicalSlot()]);
   const managed = { ...siteOf(view), mode: 'manage' } as const;
-  expect(textOf(hints.short_idle_timeout(managed))).toMatch(/ALTER SYSTEM RESET.*If the warning stays.*edit-config/);
+  expect(textOf(hints.short_idle_timeout(managed))).toMatch(/ALTER SYSTEM RESET.*If the warning stays.*edit-config.*timeout=0/);
   expect(textOf(hints.short_idle_timeout(siteOf(view)))).not.toContain('RESET');
 });
