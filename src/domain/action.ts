@@ -313,6 +313,8 @@ export interface ActionFailure {
   readonly isAtLogin?: true;
   /** A file copy has failed before it stopped the server. */
   readonly isBeforeRestart?: true;
+  /** Of a file copy: no other standby was shown to confirm commits. */
+  readonly lacksSpare?: true;
 }
 
 /** What an action tries, without the details that change from turn to turn. Failures are counted for each attempt. */

@@ -21,19 +21,31 @@ export interface ConfirmingStream {
   readonly hasConfirmed: boolean;
 }
 
-/** `setting`: a `synchronous_standby_names` that is not empty. */
-export function haveConfirmed(spares: Spares, setting: string, streams: readonly ConfirmingStream[]): boolean {
-  if (spares.kind === 'members')
-    return streams.some(({ applicationName, hasConfirmed }) => hasConfirmed && spares.names.includes(applicationName));
+/**
+ * The streams on which commits might wait in vain; null = they can do without the standby. It is empty if there are too few streams.
+ * `setting`: a `synchronous_standby_names` that is not empty.
+ */
+export function unconfirmedSpares(
+  spares: Spares,
+  setting: string,
+  streams: readonly ConfirmingStream[],
+): readonly string[] | null {
+  if (spares.kind === 'members') {
+    const confirms = streams.some(
+      ({ applicationName, hasConfirmed }) => hasConfirmed && spares.names.includes(applicationName),
+    );
+    return confirms ? null : spares.names;
+  }
   const own = streams.find(({ slotName }) => slotName === spares.ownSlot);
-  if (own?.syncState === 'async') return true;
-  const required = requiredCount(setting);
-  const others = streams.filter((stream) => stream !== own && stream.syncState !== 'async');
+  if (own?.syncState === 'async') return null;
+  // The stop of a potential standby does not change which streams are synchronous.
+  const roles = own?.syncState === 'potential' ? ['sync'] : ['sync', 'quorum', 'potential'];
+  const others = streams.filter((stream) => stream !== own && roles.includes(stream.syncState));
   const confirmed = others.filter(({ hasConfirmed }) => hasConfirmed).toSorted((a, b) => a.priority - b.priority);
-  const last = confirmed[required - 1];
-  if (last === undefined) return false;
+  const last = confirmed[requiredCount(setting) - 1];
   // Without a quorum, PostgreSQL may choose any stream of the same or a better priority, even one that confirms nothing.
-  return others.every(
-    ({ syncState, priority, hasConfirmed }) => hasConfirmed || syncState === 'quorum' || priority > last.priority,
-  );
+  const mayBeAwaited = ({ syncState, priority }: ConfirmingStream): boolean =>
+    last === undefined || (syncState !== 'quorum' && priority <= last.priority);
+  const mute = others.filter((stream) => !stream.hasConfirmed && mayBeAwaited(stream));
+  return last !== undefined && mute.length === 0 ? null : mute.map(({ applicationName }) => applicationName);
 }

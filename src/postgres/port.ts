@@ -8,7 +8,7 @@ import type { NewerFormat } from '../domain/stored-format.ts';
 import type { SkipWarning, SkipWindow, TimelineRange, WalReserve } from '../domain/wal-skip.ts';
 import type { ServerMonitor } from './monitor-port.ts';
 
-/** `requireSpares` throws unless those standbys confirm new WAL on the primary within seconds. */
+/** `requireSpares` throws NoSpareError unless those standbys confirm new WAL on the primary within seconds. */
 export type ConfirmStop = (requireSpares: (spares: Spares) => Promise<void>) => Promise<void>;
 
 /**
@@ -185,6 +185,9 @@ export class CopyNotBegunError extends ServerError {
     super(message, trouble, sqlstate, { cause });
   }
 }
+
+/** A file copy has not stopped the server, because no other standby was shown to confirm commits in its place. */
+export class NoSpareError extends CopyNotBegunError {}
 
 /** The ledger cannot be read; `empty` is the ledger to continue with. */
 export class LedgerError extends Error {

@@ -105,6 +105,8 @@ export interface Failure {
   readonly decodingError?: string;
   /** Of a file copy: the last attempt did not stop the server. */
   readonly isBeforeRestart?: true;
+  /** Of a file copy: no other standby was shown to confirm commits. */
+  readonly lacksSpare?: true;
 }
 
 export interface Running {

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Action, ActionFailure, ActionKind, ActionOf, Outcome, ResultOf } from '../../domain/action.ts';
-import { CopyNotBegunError, LoginError, ServerError } from '../../postgres/port.ts';
+import { CopyNotBegunError, LoginError, NoSpareError, ServerError } from '../../postgres/port.ts';
 import type { Observation } from '../../turn/observation.ts';
 import { type Executors, RefusedError } from './executors.ts';
 
@@ -50,5 +50,6 @@ function failureOf(error: unknown): ActionFailure {
     refused: error instanceof RefusedError,
     ...(error instanceof LoginError ? { isAtLogin: true } : {}),
     ...(error instanceof CopyNotBegunError ? { isBeforeRestart: true } : {}),
+    ...(error instanceof NoSpareError ? { lacksSpare: true } : {}),
   };
 }

@@ -484,6 +484,7 @@ function failureAfter(view: View, outcome: Extract<Outcome, { kind: 'failed' }>)
     sqlstate: outcome.failure.sqlstate,
     trouble: outcome.failure.trouble,
     ...(outcome.failure.isBeforeRestart === true ? { isBeforeRestart: true } : {}),
+    ...(outcome.failure.lacksSpare === true ? { lacksSpare: true } : {}),
   };
   const decodingError = showsUndecodable(view.local, failure, outcome.failure)
     ? failure.message

@@ -243,6 +243,10 @@ export const slotProblems = {
         'If the message names another standby',
         hint`start that standby, let it catch up, or forget it if it is gone for good. If commits may stop during the restart, ${step.allowRestart(false)}`,
       ],
+      unconfirmed: [
+        'If another stream confirms no commits in time',
+        hint`repair the stream that the slot's reason names. If that is a backup or a consumer, list the standbys by name in synchronous_standby_names. The copy is repeated within ten minutes. If commits may stop during the restart, ${step.allowRestart(false)}`,
+      ],
       replay: [
         'If replay is not delayed',
         ({ member }) =>
@@ -257,7 +261,7 @@ export const slotProblems = {
     over: slotsSayReady,
     details: [
       '`failover_slots.restart: allow` ends this check for all later slots too, until you remove the setting.',
-      'Right before the stop, the standby that would replace this one must confirm a new WAL record within 3 seconds. Otherwise the copy fails and is repeated later. Under `*`, a running base backup prevents it too.',
+      'Right before the stop, the standby that would replace this one must confirm a new WAL record within 3 seconds, and replay it if the server, a role or a database has `synchronous_commit = remote_apply`. Under `*`, that applies to every stream that PostgreSQL might choose.',
       "A standby cluster's leader waits whenever the remote primary's `synchronous_standby_names` includes it, because it cannot see whether another standby there confirms commits. The first checkpoint then belongs on that remote primary.",
     ],
   },

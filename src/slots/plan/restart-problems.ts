@@ -30,7 +30,7 @@ export const withoutRestarts = {
 export function restartProblems(view: View, look: ServerLook, followed: readonly FollowedSlot[]): readonly Problem[] {
   const isAllowed = mayRestartFor(view, look);
   const impossible = whyNoRestart(look);
-  const pausesCommits = isAllowed && waitsForCommits(view, look) && !expectsOtherStandby(view);
+  const pausesCommits = isAllowed && (waitsForCommits(view, look) || lacksSpare(view)) && !expectsOtherStandby(view);
   if (isAllowed && impossible === null && !pausesCommits) return [];
   const mayHaveCopies = excludedBecause(view) === null;
   const native = new Set(mayHaveCopies ? stuckNativeSlots(view, look) : []);
@@ -91,6 +91,11 @@ function forbiddenProblem(view: View, look: ServerLook, slots: readonly Followed
   };
 }
 
+/** Whether the last copy has found no spare standby, although the leader may report one. */
+function lacksSpare(view: View): boolean {
+  return configOf(view)?.failoverSlots.restart === null && view.failures.get('copy_slots')?.lacksSpare === true;
+}
+
 /** Standbys restart for their copies in turn, and each then needs a moment to catch up. Waiting for that is routine. */
 function expectsOtherStandby(view: View): boolean {
   const turn = view.consul.keys?.restartTurn;
@@ -98,17 +103,19 @@ function expectsOtherStandby(view: View): boolean {
   return awaitedStandbys(view).size > 0 && !hasWaitedForReplica(view);
 }
 
-function pauseProblem(view: View, { settings }: ServerLook, slots: readonly FollowedSlot[]): Problem {
+function pauseProblem(view: View, look: ServerLook, slots: readonly FollowedSlot[]): Problem {
   const names = namesOf(slots);
-  const { away, replay, delay } = hints.restart_stops_commits;
+  const { away, unconfirmed, replay, delay } = hints.restart_stops_commits;
   const problem = { code: 'restart_stops_commits', subject: names, severity: 'warning' } as const;
   const stops = 'slots need a restart of this standby, which would stop commits';
   const awaited = awaitedStandbys(view);
   if (awaited.size > 0) return { ...problem, what: `${stops} while ${statesText(awaited)}: ${names}`, fix: away };
+  if (!waitsForCommits(view, look))
+    return { ...problem, what: `${stops} because another stream confirms none in time: ${names}`, fix: unconfirmed };
   return {
     ...problem,
     what: `${stops} until it has replayed its WAL: ${names}`,
-    fix: settings.delaysReplay === true ? delay : replay(siteOf(view)),
+    fix: look.settings.delaysReplay === true ? delay : replay(siteOf(view)),
   };
 }
 

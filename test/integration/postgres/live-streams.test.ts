@@ -53,8 +53,23 @@ describe.each(oneInCi('first', await eachPostgres()))('evidence of a stream, Pos
     await requireSpares(settingsAt(beta, 0.1), primary.connUrl(), spares, never);
     await hangStream(gamma);
     await expect(requireSpares(settingsAt(beta, 2), primary.connUrl(), spares, never)).rejects.toThrow(
-      'did not confirm new WAL',
+      'gamma did not confirm new WAL',
     );
+  });
+
+  test('with remote_apply for a role, a spare must also replay that WAL', async () => {
+    const check = (factor: number) => requireSpares(settingsAt(beta, factor), primary.connUrl(), allSpares[0]!, never);
+    await gamma.alterSystem({ wal_receiver_status_interval: '1h' });
+    await primary.query('create role reader; alter role reader set synchronous_commit = remote_apply');
+    await check(0.1);
+    await gamma.query('select pg_wal_replay_pause()');
+    onTestFinished(async () => {
+      await gamma.query('select pg_wal_replay_resume()');
+    });
+    // The pause begins after the next record.
+    await expect.poll(() => check(2).catch(String), { timeout: 30_000 }).toContain('gamma did not confirm');
+    await primary.query('drop role reader');
+    await check(0.1);
   });
 
   test('rejoin accepts a stream only if new WAL arrives', async () => {

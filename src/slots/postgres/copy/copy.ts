@@ -308,6 +308,7 @@ async function giveUp(place: CopyPlace, progress: Progress, cause: unknown): Pro
   }
   await clearStaging(directory);
   await releasePins(directory);
+  if (cause instanceof CopyNotBegunError) throw cause;
   const failure = new Error(why, { cause });
   throw progress.stoppedAtMs === null ? new CopyNotBegunError(serverError('copy slots', failure)) : failure;
 }

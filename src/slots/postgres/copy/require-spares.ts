@@ -1,8 +1,9 @@
 // A primary lists a lost standby as `streaming` until `wal_sender_timeout`, and a base backup as a candidate for confirming commits.
 // So a standby counts as a spare only if it confirms WAL that is written right before the stop.
 
-import { haveConfirmed, type Spares } from '../../../domain/spare-standbys.ts';
+import { type Spares, unconfirmedSpares } from '../../../domain/spare-standbys.ts';
 import { pause } from '../../../postgres/control/pause.ts';
+import { NoSpareError, ServerError } from '../../../postgres/port.ts';
 import type { LocalServerSettings } from '../../../postgres/settings.ts';
 import { writeRecord } from '../../../postgres/sql/write-record.ts';
 import { commitSettings, confirmingStreams } from '../sql/confirming-streams.ts';
@@ -22,18 +23,27 @@ export async function requireSpares(
   const { clock } = settings;
   const primary = await connectToPrimary(primaryUrl, settings, signal);
   try {
-    const { synchronousNames, walWriterDelayMs } = await primary.run(commitSettings(), signal);
+    const { synchronousNames, walWriterDelayMs, awaitsReplay } = await primary.run(commitSettings(), signal);
     if (synchronousNames === '') return;
-    const streams = confirmingStreams(await primary.run(writeRecord(), signal));
+    const streams = confirmingStreams(await primary.run(writeRecord(), signal), awaitsReplay);
     const deadlineMs = clock.monotonicMs() + walWriterDelayMs + confirmsWithinMs;
-    while (!haveConfirmed(spares, synchronousNames, await primary.run(streams, signal))) {
-      if (clock.monotonicMs() >= deadlineMs)
-        throw new Error(
-          'the server was not stopped: commits would wait for it, because a standby that would replace it did not confirm new WAL',
-        );
+    for (;;) {
+      const unconfirmed = unconfirmedSpares(spares, synchronousNames, await primary.run(streams, signal));
+      if (unconfirmed === null) return;
+      if (clock.monotonicMs() >= deadlineMs) throw refusal(unconfirmed);
+      // A standby reports its replay only with its reply to further WAL, or after ten seconds.
+      if (awaitsReplay) await primary.run(writeRecord(), signal);
       await pause(clock, pollMs, signal);
     }
   } finally {
     await primary.close();
   }
+}
+
+function refusal(unconfirmed: readonly string[]): NoSpareError {
+  const why =
+    unconfirmed.length === 0 ? 'too few other standbys stream' : `${unconfirmed.join(', ')} did not confirm new WAL`;
+  return new NoSpareError(
+    new ServerError(`${why}, so commits might wait for a restart of this standby`, 'other', null),
+  );
 }

@@ -5,7 +5,7 @@ import { hints } from '../../../../src/domain/runbook/problems.ts';
 import type { CommitRole } from '../../../../src/domain/service.ts';
 import { withoutOtherReplica } from '../../../../src/slots/plan/other-replica.ts';
 import { neededSpares, wouldPauseCommits } from '../../../../src/slots/view/commit-pause.ts';
-import type { View } from '../../../../src/turn/view.ts';
+import type { Failure, View } from '../../../../src/turn/view.ts';
 import { longMissing, none, oursTurn, ready } from '../../../support/copy-situations.ts';
 import { aConfig, holdOf, kindsOf } from '../../../support/situations.ts';
 import { aKey, aMember, nowMs, sessionOf } from '../../../support/turns.ts';
@@ -219,6 +219,19 @@ describe('while the other standby has been missing for long', () => {
       ['the operator allows restarts', alone('sync', { config: aConfig({}, { restart: 'allow' }) })],
     ])('a standby with much to replay may restart if %s', ([, view]) => {
       expect(pauses(replaying(view, 1_000n))).toBe(false);
+    });
+
+    test('a copy that has found no spare standby is a problem, although the leader reports one', () => {
+      const view = replaying(withCommitRole('sync', {}, []), 65n);
+      const failed = (marks: object) =>
+        problemsOf({
+          ...view,
+          failures: new Map([
+            ['copy_slots', { attempt: { kind: 'copy_slots' }, message: 'refused', ...marks } as Failure],
+          ]),
+        }).filter(({ code }) => code === 'restart_stops_commits');
+      expect(failed({ lacksSpare: true })).toMatchObject([{ fix: hints.restart_stops_commits.unconfirmed }]);
+      expect(failed({})).toEqual([]);
     });
 
     test.for<[string, View, unknown]>([
