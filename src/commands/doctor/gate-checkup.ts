@@ -1,10 +1,17 @@
+import { listedNames } from '../../domain/commit-rule.ts';
+import type { Advice } from '../../domain/hints/hint.ts';
+import { hints } from '../../domain/runbook/problems.ts';
+import type { ServerLook } from '../../domain/server.ts';
+import { slotNameFromMemberName } from '../../domain/slot.ts';
+import { strictPlaceholder } from '../../domain/synchronous.ts';
+import { followedOnPrimary } from '../../slots/plan/status.ts';
 import { configOf, freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import type { Finding } from './checkup.ts';
 
 /**
- * Whether Patroni's `manage_synchronized_standby_slots` has an effect. A Patroni without that setting ignores it silently, and
- * its development builds have no version of their own, so only the primary's list shows it.
+ * Whether Patroni's `manage_synchronized_standby_slots` has an effect. A Patroni before 5.0 ignores it silently, and a value from
+ * `ALTER SYSTEM` overrides Patroni's, so only the primary's list shows it.
  */
 export function patroniGateFindings(view: View): readonly Finding[] {
   const look = freshLook(view.local);
@@ -13,13 +20,46 @@ export function patroniGateFindings(view: View): readonly Finding[] {
   if (config.failoverSlots.standbySlotNames !== null) return [];
   const finding = { member: view.self.name, subject: 'synchronized_standby_slots' };
   const listed = look.settings.synchronizedStandbySlots ?? [];
-  if (listed.length > 0) return [{ ...finding, state: 'ok', found: listed.join(', '), fix: null }];
-  return [
-    {
-      ...finding,
-      state: 'warning',
+  const flaw = flawOfList(look, listed) ?? ungatedSlots(view, look);
+  if (flaw === null) return [{ ...finding, state: 'ok', found: listed.join(', '), fix: null }];
+  return [{ ...finding, state: 'warning', ...flaw }];
+}
+
+interface Flaw {
+  readonly found: string;
+  readonly fix: Advice;
+}
+
+/** Patroni writes the list together with `synchronous_standby_names`, so both name the same standbys. */
+function flawOfList({ settings }: ServerLook, listed: readonly string[]): Flaw | null {
+  if (listed.length === 0)
+    return {
       found: 'it lists no standby although manage_synchronized_standby_slots is on, so consumers do not wait',
-      fix: 'check that a synchronous standby streams, and that PostgreSQL is 17 or later and Patroni newer than 4.1; or set failover_slots.standby_slot_names',
-    },
-  ];
+      fix: 'check that a synchronous standby streams, and that PostgreSQL is 17 or later and Patroni 5.0 or later; or set failover_slots.standby_slot_names',
+    };
+  if (listed.includes(strictPlaceholder))
+    return {
+      found: 'Patroni has no synchronous standby in strict mode, so commits and consumers wait',
+      fix: 'start a standby that can become synchronous',
+    };
+  const lacking = listedNames(settings.synchronousStandbyNames)
+    .filter((name) => name !== '*' && name !== strictPlaceholder)
+    .filter((name) => !listed.includes(slotNameFromMemberName(name)));
+  if (lacking.length === 0) return null;
+  return {
+    found: `it lists ${listed.join(', ')}, so consumers do not wait for these synchronous standbys: ${lacking.join(', ')}`,
+    fix: 'check that Patroni is 5.0 or later, and that ALTER SYSTEM has not set synchronized_standby_slots; or set failover_slots.standby_slot_names',
+  };
+}
+
+/** The list applies only to slots with `failover` (FACTS 3). */
+function ungatedSlots(view: View, look: ServerLook): Flaw | null {
+  const names = followedOnPrimary(view, look)
+    .filter(({ failover }) => !failover)
+    .map(({ name }) => name);
+  if (names.length === 0) return null;
+  return {
+    found: `consumers of ${names.join(', ')} can get ahead of the next primary: PostgreSQL makes only failover slots wait for standbys`,
+    fix: hints.gate_not_enforced.slots,
+  };
 }

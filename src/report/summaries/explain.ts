@@ -50,7 +50,7 @@ export function describeGate(keys: ClusterKeys): string {
   if (extras === null) return `unknown: ${slotsUnknownBecause(keys) ?? 'the leader is not a slotkeeper agent'}`;
   const { gate } = extras;
   if (gate === null && isBesidePatroni(keys) && configIn(keys)?.patroniKeepsGate === true)
-    return 'left to Patroni by manage_synchronized_standby_slots, which Patroni 4.1 and older ignore';
+    return 'left to Patroni by manage_synchronized_standby_slots, which needs Patroni 5.0 or later';
   if (gate === null)
     return 'not enforced: failover_slots.standby_slot_names is not set, so consumers wait for no standby';
   if (gate.enforcedBy === null)

@@ -3,16 +3,24 @@ import { clusterFindings } from '../../../src/commands/doctor/checkup.ts';
 import { patroniGateFindings } from '../../../src/commands/doctor/gate-checkup.ts';
 import { decodeDynamicConfig, type Reader } from '../../../src/config/dynamic.ts';
 import { onlyCommandOf } from '../../../src/domain/hints/hint.ts';
-import { aKey, aPrimaryLook, aView, someKeys } from '../../support/turns.ts';
+import type { Slot } from '../../../src/domain/slot.ts';
+import { strictPlaceholder } from '../../../src/domain/synchronous.ts';
+import { aKey, aLogicalSlot, aPrimaryLook, aView, someKeys } from '../../support/turns.ts';
 
 const gated = { synchronous_mode: true, manage_synchronized_standby_slots: true };
 const decode = (document: object, reader: Reader) => decodeDynamicConfig(JSON.stringify(document), reader);
 
 describe('manage_synchronized_standby_slots beside Patroni', () => {
-  const { config, problems } = decode(gated, 'beside');
+  const declared = { slots: { orders: { database: 'postgres', plugin: 'pgoutput' } } };
+  const { config, problems } = decode({ ...gated, failover_slots: declared }, 'beside');
 
-  function onPrimary(synchronizedStandbySlots: readonly string[] | null) {
-    const look = aPrimaryLook({ settings: { ...aPrimaryLook().settings, synchronizedStandbySlots } });
+  function onPrimary(
+    synchronizedStandbySlots: readonly string[] | null,
+    synchronousStandbyNames = 'beta',
+    slots: readonly Slot[] = [aLogicalSlot({ name: 'orders', failover: true })],
+  ) {
+    const settings = { ...aPrimaryLook().settings, synchronizedStandbySlots, synchronousStandbyNames };
+    const look = aPrimaryLook({ settings, slots });
     const view = aView('alpha', { config, local: { ...aView('alpha').local, look } });
     return patroniGateFindings(view);
   }
@@ -27,6 +35,36 @@ describe('manage_synchronized_standby_slots beside Patroni', () => {
   test.each([[[]], [null]])("is a warning if the primary's list is %j", (list) => {
     expect(onPrimary(list)).toMatchObject([{ state: 'warning' }]);
   });
+
+  test('compares the list with the slots of the synchronous standbys', () => {
+    expect(onPrimary(['beta', 'db_3'], 'ANY 1 (beta,"DB-3")')).toMatchObject([{ state: 'ok' }]);
+    const [finding] = onPrimary(['beta'], '2 (beta,gamma)');
+    expect(finding?.state).toBe('warning');
+    expect(finding?.found).toMatch(/synchronous standbys: gamma$/);
+  });
+
+  test('is a warning while strict mode has no standby', () => {
+    const [finding] = onPrimary([strictPlaceholder], strictPlaceholder);
+    expect(finding?.state).toBe('warning');
+    expect(finding?.found).toContain('no synchronous standby');
+  });
+
+  test('is a warning for a slot without failover, whose consumer does not wait', () => {
+    const [finding] = onPrimary(['beta'], 'beta', [aLogicalSlot({ name: 'orders', failover: false })]);
+    expect(finding?.state).toBe('warning');
+    expect(finding?.found).toContain('consumers of orders can get ahead');
+  });
+
+  test.each([{ postgresql: { use_slots: false } }, { standby_cluster: { host: 'far' } }])(
+    'is not left to a Patroni that ignores it, with %j',
+    (change) => {
+      const keys = someKeys({
+        config: aKey(decode({ ...gated, ...change }, 'beside').config),
+        patroniCandidates: new Map(),
+      });
+      expect(clusterFindings(keys).find(({ subject }) => subject === 'gate')?.found).toMatch(/^not enforced/);
+    },
+  );
 });
 
 describe('manage_synchronized_standby_slots with ha: manage', () => {
@@ -43,6 +81,7 @@ describe('manage_synchronized_standby_slots with ha: manage', () => {
     { failover_slots: { standby_slot_names: 'all' } },
     { manage_synchronized_standby_slots: false },
     { synchronous_mode: false },
+    { postgresql: { use_slots: false } },
   ])('is no warning with %j', (change) => {
     expect(decode({ ...gated, ...change }, 'manage').problems).toEqual([]);
   });
