@@ -43,6 +43,7 @@ import { hasOnlySlots, invalidSlotNames, slotEntryOf, withLastGoodSlots } from '
 import { areHarmless, issuesOf, withMissedSlots } from './issues.ts';
 import { withEarlierValues } from './later-checks.ts';
 import { leadSettings, observedLead } from './lead.ts';
+import { withLostPromises } from './lost-promises.ts';
 import { misplacedFinding, type MisplacedKey, misplacedKeys, withMisplacedValues } from './misplaced-keys.ts';
 import { reportUnknownKeys, withLastGoodValues } from './misspelled-keys.ts';
 import { reservedSlotName } from './names.ts';
@@ -85,7 +86,7 @@ function examine(document: ConfigDocument, reader: Reader): Examined {
   reportFalseStrings(document, place);
   const misplaced = misplacedKeys(document, settingPaths(reader), ['slots', ...olderSlotKeys]);
   for (const key of misplaced) place.report(misplacedFinding(key));
-  return { config, findings, advice, misplaced };
+  return { config, findings: reader === 'manage' ? withLostPromises(document, findings) : findings, advice, misplaced };
 }
 
 /** Everything that is wrong in a cluster configuration, or has no effect. */
@@ -172,7 +173,7 @@ export function decodeEstablishedConfig(raw: string, reader: Reader): DecodedCon
 
 const olderSlotKeys: readonly string[] = ['permanent_replication_slots', 'permanent_slots'];
 /** Settings of Patroni that slotkeeper does not implement. */
-const patroniKeys: readonly string[] = ['primary_race_backoff'];
+const patroniKeys: readonly string[] = ['primary_race_backoff', 'synchronous_cross_site'];
 
 /** The settings that this reader uses, at the top level and in its sections. */
 function settingPaths(reader: Reader): readonly (readonly string[])[] {

@@ -28,6 +28,8 @@ export interface Finding {
   readonly used?: string;
   /** The ignored key declares a slot or a safeguard, so only part of the configuration is in effect. */
   readonly isMissed?: true;
+  /** Patroni obeys the ignored key, and commits are less safe without it. */
+  readonly weakensCommits?: true;
   /** The setting that restores the protection which the ignored key gave. */
   readonly replacement?: { readonly path: string; readonly value: string };
 }

@@ -38,7 +38,10 @@ function isError(finding: Finding): boolean {
 /** Whether all findings are about keys that nothing reads, and that are no misspelling. Patroni's files have such keys. */
 export function areHarmless(findings: readonly Finding[]): boolean {
   return findings.every(
-    (finding) => finding.kind === 'unused' && (finding.meant ?? finding.replacement) === undefined && !isError(finding),
+    (finding) =>
+      finding.kind === 'unused' &&
+      (finding.meant ?? finding.replacement ?? finding.weakensCommits) === undefined &&
+      !isError(finding),
   );
 }
 
