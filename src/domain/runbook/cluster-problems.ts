@@ -322,7 +322,7 @@ export const configProblems = {
   },
   config_unused: {
     means: 'The setting is recognized, but has no effect here.',
-    toDo: 'No action is required. Remove the setting if it is misleading.',
+    toDo: 'No action is required, unless the message names a protection that is lost. Remove the setting if it is misleading.',
   },
   config_unsupported: {
     means: 'This is a Patroni setting that slotkeeper does not support.',

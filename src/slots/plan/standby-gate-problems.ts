@@ -147,12 +147,15 @@ function foreignWaits(view: View, look: ServerLook): Problem[] {
   ];
 }
 
-/** `ALTER SYSTEM` overrides the list wherever it was set. */
-export function foreignGateFix({ self }: View, look: ServerLook, { setting, slots }: GateBlock): Advice {
+/** `ALTER SYSTEM` overrides the list wherever it was set. It would override for good a list that Patroni keeps. */
+export function foreignGateFix(view: View, look: ServerLook, { setting, slots }: GateBlock): Advice {
+  const config = configOf(view);
+  if (setting === 'synchronized_standby_slots' && config?.patroni != null && config.patroniKeepsGate === true)
+    return `let Patroni shorten the list, which it does not in synchronous_mode_strict. If ALTER SYSTEM has set ${setting}, reset that: it overrides Patroni's list`;
   const rest = namesInList(look, setting).filter((name) => !slots.includes(name));
   return look.settings.forbidsAlterSystem === true
     ? `remove those names from ${setting} in the server's configuration, then reload the server`
-    : hint`remove those names from the list: ${step.alterSystem(self.name, setting, rest.join(','), true)}`;
+    : hint`remove those names from the list: ${step.alterSystem(view.self.name, setting, rest.join(','), true)}`;
 }
 
 function wayOn(view: View, look: ServerLook, asked: number, inService: number): Advice {

@@ -2,9 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { clusterFindings } from '../../../src/commands/doctor/checkup.ts';
 import { patroniGateFindings } from '../../../src/commands/doctor/gate-checkup.ts';
 import { decodeDynamicConfig, type Reader } from '../../../src/config/dynamic.ts';
-import { onlyCommandOf } from '../../../src/domain/hints/hint.ts';
+import { onlyCommandOf, stepsOf } from '../../../src/domain/hints/hint.ts';
 import type { Slot } from '../../../src/domain/slot.ts';
 import { strictPlaceholder } from '../../../src/domain/synchronous.ts';
+import { foreignGateFix } from '../../../src/slots/plan/standby-gate-problems.ts';
 import { aKey, aLogicalSlot, aPrimaryLook, aView, someKeys } from '../../support/turns.ts';
 
 const gated = { synchronous_mode: true, manage_synchronized_standby_slots: true };
@@ -41,6 +42,13 @@ describe('manage_synchronized_standby_slots beside Patroni', () => {
     const [finding] = onPrimary(['beta'], '2 (beta,gamma)');
     expect(finding?.state).toBe('warning');
     expect(finding?.found).toMatch(/synchronous standbys: gamma$/);
+  });
+
+  test('is not overridden by the advice for a list that stalls consumers', () => {
+    const block = { code: 'gate_blocks', setting: 'synchronized_standby_slots', slots: ['beta'] } as const;
+    const stepsWith = (over: object) => stepsOf(foreignGateFix(aView('alpha', over), aPrimaryLook(), block));
+    expect(stepsWith({ config })).toEqual([]);
+    expect(stepsWith({})[0]?.name).toBe('alterSystem');
   });
 
   test('is a warning while strict mode has no standby', () => {
