@@ -41,7 +41,7 @@ describe("the health of a cluster with ha: observe, in Consul's catalog", () => 
   // The check of the database's service always passes, and its text does not wait for a state to last.
   const untilTexts = (text: string | RegExp) => untilChecks(all, 'passing', text, 'test');
 
-  testWhere(!isCiSelection)('has a current text while its status stays the same', async () => {
+  test('has a current text while its status stays the same', async () => {
     await editFile(cluster().member('gamma'), ({ consul }) => {
       Object.assign(consul, { service_max_lag: 16 * 2 ** 20, service_check_interval: '1s' });
     });
