@@ -70,6 +70,8 @@ test.for<[string, number, string, boolean]>([
 test('on a managed server the hint removes an ALTER SYSTEM before it turns the timeout off for every member', () => {
   const view = standby([aLogicalSlot()]);
   const managed = { ...siteOf(view), mode: 'manage' } as const;
-  expect(textOf(hints.short_idle_timeout(managed))).toMatch(/ALTER SYSTEM RESET.*If the warning stays.*edit-config.*timeout=0/);
+  expect(textOf(hints.short_idle_timeout(managed))).toMatch(
+    /ALTER SYSTEM RESET.*If the warning stays.*edit-config.*timeout=0/,
+  );
   expect(textOf(hints.short_idle_timeout(siteOf(view)))).not.toContain('RESET');
 });
