@@ -1,5 +1,5 @@
 // Settings of Patroni 5.0 that decide which servers have an acknowledged commit. With `ha: manage` they have no effect. Other
-// unused keys do not affect the health, but whoever set one of these relies on a promise that nothing keeps any more.
+// unused keys do not affect the health, but these do, because commits are less safe without them.
 import { type ConfigDocument, holdsAnything, namesSourceCluster } from '../domain/config-document.ts';
 import { type Finding, valueAt } from './field.ts';
 import { isSynchronousInPatroni } from './patroni-gate.ts';

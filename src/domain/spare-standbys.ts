@@ -22,7 +22,7 @@ export interface ConfirmingStream {
 }
 
 /**
- * The streams on which commits might wait in vain; null = they can do without the standby. It is empty if there are too few streams.
+ * The streams that must confirm WAL, but have not. Null = commits do not need the standby. Empty = too few other streams exist.
  * `setting`: a `synchronous_standby_names` that is not empty.
  */
 export function unconfirmedSpares(

@@ -1,10 +1,9 @@
 import { listedNames } from '../../domain/commit-rule.ts';
 import type { Advice } from '../../domain/hints/hint.ts';
-import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { slotNameFromMemberName } from '../../domain/slot.ts';
 import { strictPlaceholder } from '../../domain/synchronous.ts';
-import { followedOnPrimary } from '../../slots/plan/status.ts';
+import { ungatedSlots } from '../../slots/plan/standby-gate-problems.ts';
 import { configOf, freshLook } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import type { Finding } from './checkup.ts';
@@ -20,14 +19,14 @@ export function patroniGateFindings(view: View): readonly Finding[] {
   if (config.failoverSlots.standbySlotNames !== null) return [];
   const finding = { member: view.self.name, subject: 'synchronized_standby_slots' };
   const listed = look.settings.synchronizedStandbySlots ?? [];
-  const flaw = flawOfList(look, listed) ?? ungatedSlots(view, look);
+  const flaw = flawOfList(look, listed) ?? flawOfSlots(view, look);
   if (flaw === null) return [{ ...finding, state: 'ok', found: listed.join(', '), fix: null }];
   return [{ ...finding, state: 'warning', ...flaw }];
 }
 
 interface Flaw {
   readonly found: string;
-  readonly fix: Advice;
+  readonly fix: Advice | null;
 }
 
 /** Patroni writes the list together with `synchronous_standby_names`, so both name the same standbys. */
@@ -52,14 +51,7 @@ function flawOfList({ settings }: ServerLook, listed: readonly string[]): Flaw |
   };
 }
 
-/** The list applies only to slots with `failover` (FACTS 3). */
-function ungatedSlots(view: View, look: ServerLook): Flaw | null {
-  const names = followedOnPrimary(view, look)
-    .filter(({ failover }) => !failover)
-    .map(({ name }) => name);
-  if (names.length === 0) return null;
-  return {
-    found: `consumers of ${names.join(', ')} can get ahead of the next primary: PostgreSQL makes only failover slots wait for standbys`,
-    fix: hints.gate_not_enforced.slots,
-  };
+function flawOfSlots(view: View, look: ServerLook): Flaw | null {
+  const [problem] = ungatedSlots(view, look);
+  return problem === undefined ? null : { found: problem.what, fix: problem.fix };
 }

@@ -30,7 +30,10 @@ export function gateProblems(view: View): readonly Problem[] {
   const problems = [...settingProblems(view, look), ...waits(view, look, slots)];
   if (!mayPublish(view)) return problems;
   if (enforcerOf(look) === null) problems.push(notEnforced(look));
-  else problems.push(...ungatedSlots(view, look), ...shortage(view, look, slots));
+  else {
+    if (enforcerOf(look) === 'synchronized_standby_slots') problems.push(...ungatedSlots(view, look));
+    problems.push(...shortage(view, look, slots));
+  }
   return [...problems, ...unknownNames(look, slots)];
 }
 
@@ -77,8 +80,7 @@ function notEnforced(look: ServerLook): Problem {
 }
 
 /** PostgreSQL's own gate is for slots with `failover` only (FACTS 3); that of the extension is for all. */
-function ungatedSlots(view: View, look: ServerLook): Problem[] {
-  if (enforcerOf(look) !== 'synchronized_standby_slots') return [];
+export function ungatedSlots(view: View, look: ServerLook): Problem[] {
   const names = followedOnPrimary(view, look)
     .filter((slot) => !slot.failover)
     .map((slot) => slot.name);
