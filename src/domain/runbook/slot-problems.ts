@@ -455,8 +455,12 @@ export const slotProblems = {
         'For slots without `failover`',
         hint`${step.useNativeMethod()}, or set slots.<name>.failover to true for one of them`,
       ],
+      patroni: [
+        "With Patroni's `manage_synchronized_standby_slots`",
+        'check that Patroni is 5.0 or later and PostgreSQL 17 or later, and that ALTER SYSTEM has not set synchronized_standby_slots; or set failover_slots.standby_slot_names',
+      ],
     },
-    over: '`slotkeeper slots` shows the gate as enforced.',
+    over: '`slotkeeper status` no longer shows the problem.',
   },
   gate_incomplete: {
     means:

@@ -1,10 +1,13 @@
 import type { Attempt } from '../../domain/action.ts';
+import { listedNames } from '../../domain/commit-rule.ts';
 import { type Advice, hint } from '../../domain/hints/hint.ts';
 import { setParameter } from '../../domain/hints/site.ts';
 import { step } from '../../domain/hints/steps.ts';
 import type { Problem } from '../../domain/problem.ts';
 import { hints } from '../../domain/runbook/problems.ts';
 import type { ServerLook } from '../../domain/server.ts';
+import { slotNameFromMemberName } from '../../domain/slot.ts';
+import { strictPlaceholder } from '../../domain/synchronous.ts';
 import { versionText } from '../../domain/version.ts';
 import { answeredFailure, configOf, findSlot, freshLook } from '../../turn/select.ts';
 import { isConfiguredByOthers, siteOf } from '../../turn/site.ts';
@@ -26,7 +29,8 @@ export function gateProblems(view: View): readonly Problem[] {
   const look = freshLook(view.local);
   if (look === null) return [];
   const { slots } = view.memory.gate;
-  if (slots === null) return [...settingProblems(view, look), ...foreignWaits(view, look)];
+  if (slots === null)
+    return [...settingProblems(view, look), ...foreignWaits(view, look), ...patroniGateProblems(view, look)];
   const problems = [...settingProblems(view, look), ...waits(view, look, slots)];
   if (!mayPublish(view)) return problems;
   if (enforcerOf(look) === null) problems.push(notEnforced(look));
@@ -80,7 +84,7 @@ function notEnforced(look: ServerLook): Problem {
 }
 
 /** PostgreSQL's own gate is for slots with `failover` only (FACTS 3); that of the extension is for all. */
-export function ungatedSlots(view: View, look: ServerLook): Problem[] {
+function ungatedSlots(view: View, look: ServerLook): Problem[] {
   const names = followedOnPrimary(view, look)
     .filter((slot) => !slot.failover)
     .map((slot) => slot.name);
@@ -91,6 +95,33 @@ export function ungatedSlots(view: View, look: ServerLook): Problem[] {
       severity: 'warning',
       what: `consumers of ${names.join(', ')} can get ahead of the next primary: PostgreSQL makes only failover slots wait for standbys`,
       fix: hints.gate_not_enforced.slots,
+    },
+  ];
+}
+
+/** Whether the configuration leaves the list of this server to Patroni's `manage_synchronized_standby_slots`. */
+export function isGateOfPatroni(view: View): boolean {
+  const config = configOf(view);
+  return config?.patroni != null && config.patroniKeepsGate === true && config.failoverSlots.standbySlotNames === null;
+}
+
+/**
+ * A Patroni before 5.0 ignores that setting silently, and a value from `ALTER SYSTEM` overrides Patroni's, so only the primary's list
+ * shows its effect. Patroni writes the list together with `synchronous_standby_names`, so both name the same standbys.
+ */
+export function patroniGateProblems(view: View, look: ServerLook): Problem[] {
+  if (look.role !== 'primary' || !isGateOfPatroni(view)) return [];
+  const listed = namesInList(look, 'synchronized_standby_slots');
+  const lacking = listedNames(look.settings.synchronousStandbyNames)
+    .filter((name) => name !== '*' && name !== strictPlaceholder)
+    .filter((name) => !listed.includes(slotNameFromMemberName(name)));
+  if (lacking.length === 0) return listed.length === 0 ? [] : ungatedSlots(view, look);
+  return [
+    {
+      code: 'gate_not_enforced',
+      severity: 'warning',
+      what: `consumers can get ahead of the next primary: despite manage_synchronized_standby_slots, they do not wait for these synchronous standbys: ${lacking.join(', ')}`,
+      fix: hints.gate_not_enforced.patroni,
     },
   ];
 }
@@ -151,8 +182,7 @@ function foreignWaits(view: View, look: ServerLook): Problem[] {
 
 /** `ALTER SYSTEM` overrides the list wherever it was set. It would override for good a list that Patroni keeps. */
 export function foreignGateFix(view: View, look: ServerLook, { setting, slots }: GateBlock): Advice {
-  const config = configOf(view);
-  if (setting === 'synchronized_standby_slots' && config?.patroni != null && config.patroniKeepsGate === true)
+  if (setting === 'synchronized_standby_slots' && isGateOfPatroni(view))
     return `let Patroni shorten the list, which it does not in synchronous_mode_strict. If ALTER SYSTEM has set ${setting}, reset that: it overrides Patroni's list`;
   const rest = namesInList(look, setting).filter((name) => !slots.includes(name));
   return look.settings.forbidsAlterSystem === true

@@ -84,6 +84,19 @@ describe.runIf(missing.length === 0)("Patroni's manage_synchronized_standby_slot
     expect(await findings(primary, 'configuration')).toMatchObject([{ state: 'ok' }]);
   });
 
+  test('the health is WARNING while ALTER SYSTEM overrides the list', async () => {
+    const primary = await leader();
+    const status = (): Promise<string> => slotkeeper(primary, 'status').catch(String);
+    const alter = async (change: string): Promise<void> => {
+      await primary.server.query(`alter system ${change}`);
+      await primary.server.query('select pg_reload_conf()');
+    };
+    await alter(`set ${setting} = ''`);
+    await expect.poll(status, waiting).toMatch(/WARNING.*do not wait for these synchronous standbys/s);
+    await alter(`reset ${setting}`);
+    await expect.poll(status, waiting).toContain('Health: OK');
+  });
+
   test('the takeover preview shows that the list would be lost, and names the replacement', async () => {
     const { agent } = await leader();
     const [synchronous] = await untilStandbysAreSynchronous(cluster());

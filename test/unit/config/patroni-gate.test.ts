@@ -5,7 +5,7 @@ import { decodeDynamicConfig, type Reader } from '../../../src/config/dynamic.ts
 import { onlyCommandOf, stepsOf } from '../../../src/domain/hints/hint.ts';
 import type { Slot } from '../../../src/domain/slot.ts';
 import { strictPlaceholder } from '../../../src/domain/synchronous.ts';
-import { foreignGateFix } from '../../../src/slots/plan/standby-gate-problems.ts';
+import { foreignGateFix, gateProblems } from '../../../src/slots/plan/standby-gate-problems.ts';
 import { aKey, aLogicalSlot, aPrimaryLook, aView, someKeys } from '../../support/turns.ts';
 
 const gated = { synchronous_mode: true, manage_synchronized_standby_slots: true };
@@ -23,7 +23,8 @@ describe('manage_synchronized_standby_slots beside Patroni', () => {
     const settings = { ...aPrimaryLook().settings, synchronizedStandbySlots, synchronousStandbyNames };
     const look = aPrimaryLook({ settings, slots });
     const view = aView('alpha', { config, local: { ...aView('alpha').local, look } });
-    return patroniGateFindings(view);
+    const problems = gateProblems(view).map(({ code, severity, what }) => ({ code, state: severity, found: what }));
+    return [...patroniGateFindings(view), ...problems];
   }
 
   test('is not called ineffective', () => {
@@ -33,8 +34,12 @@ describe('manage_synchronized_standby_slots beside Patroni', () => {
     expect(onPrimary(['beta'])).toMatchObject([{ state: 'ok', found: 'beta' }]);
   });
 
-  test.each([[[]], [null]])("is a warning if the primary's list is %j", (list) => {
-    expect(onPrimary(list)).toMatchObject([{ state: 'warning' }]);
+  test.each([[[]], [null]])("affects the health if the primary's list is %j", (list) => {
+    expect(onPrimary(list)).toMatchObject([{ code: 'gate_not_enforced', state: 'warning' }]);
+  });
+
+  test('is a warning of doctor alone while no standby is synchronous', () => {
+    expect(onPrimary([], '')).toMatchObject([{ subject: 'synchronized_standby_slots', state: 'warning' }]);
   });
 
   test('compares the list with the slots of the synchronous standbys', () => {
@@ -59,7 +64,7 @@ describe('manage_synchronized_standby_slots beside Patroni', () => {
 
   test('is a warning for a slot without failover, whose consumer does not wait', () => {
     const [finding] = onPrimary(['beta'], 'beta', [aLogicalSlot({ name: 'orders', failover: false })]);
-    expect(finding?.state).toBe('warning');
+    expect(finding).toMatchObject({ code: 'gate_not_enforced', state: 'warning' });
     expect(finding?.found).toContain('consumers of orders can get ahead');
   });
 
