@@ -61,7 +61,6 @@ export function decodeKeys(
     if (place !== null) parts.set(entry.key, partOf(entry, place, decodeConfig, previous?.parts.get(entry.key)));
   }
   const keys = { ...assemble(read.index, parts), slotKeys: slotKeysOf(parts, previous) };
-  const patroniCandidates = patroniCandidatesIn(names, read);
   const namesakes = namesakesIn(names, read);
   const nearMisses = nearMissesIn(names, read);
   const ofPatroni = `${names.prefix}initialize`;
@@ -69,7 +68,7 @@ export function decodeKeys(
     ofPatroni === names.initialize ? null : read.entries.find(({ key }) => key === ofPatroni)?.value;
   const optional = {
     ...(patroniIdentifier == null ? {} : { patroniIdentifier }),
-    ...(names.patroniMembersPrefix === undefined ? {} : { patroniCandidates }),
+    ...(names.patroniMembersPrefix === undefined ? {} : patronisIn(names.patroniMembersPrefix, read)),
     ...(namesakes.length === 0 ? {} : { namesakes }),
     ...(nearMisses.size === 0 ? {} : { nearMisses }),
   };
@@ -97,25 +96,26 @@ function namesakesIn({ namesakesPrefix: prefix }: ScopeKeys, { entries }: Prefix
 }
 
 /** Patroni rewrites its member keys all the time, so they are no parts: only a change of this result is news. */
-function patroniCandidatesIn(
-  { patroniMembersPrefix: prefix }: ScopeKeys,
-  { entries }: PrefixRead,
-): ReadonlyMap<string, string | null> {
-  const candidates = new Map<string, string | null>();
-  if (prefix === undefined) return candidates;
+function patronisIn(prefix: string, { entries }: PrefixRead): Pick<ClusterKeys, 'patroniCandidates' | 'newestPatroni'> {
+  const patroniCandidates = new Map<string, string | null>();
+  const majors: number[] = [];
   for (const { key, value, session } of entries) {
     if (!key.startsWith(prefix) || session === null) continue;
     const member = decodeMember(value ?? '', () => undefined);
-    if (member?.extras === null && !member.tags.nofailover && member.tags.failoverPriority > 0)
-      candidates.set(key.slice(prefix.length), member.connUrl);
+    if (member?.extras !== null) continue;
+    majors.push(Number.parseInt(member.version ?? '', 10));
+    if (!member.tags.nofailover && member.tags.failoverPriority > 0)
+      patroniCandidates.set(key.slice(prefix.length), member.connUrl);
   }
-  return candidates;
+  const isKnown = majors.length > 0 && majors.every(Number.isInteger);
+  return isKnown ? { patroniCandidates, newestPatroni: Math.max(...majors) } : { patroniCandidates };
 }
 
 /** Whether the second, decoded with the first as its `previous`, has the same content; a different index alone does not matter. */
 export function sameContent(before: Decoded, after: Decoded): boolean {
   if (before.parts.size !== after.parts.size) return false;
   if (!equal(before.keys.patroniCandidates, after.keys.patroniCandidates)) return false;
+  if (before.keys.newestPatroni !== after.keys.newestPatroni) return false;
   if (before.keys.patroniIdentifier !== after.keys.patroniIdentifier) return false;
   if (!equal(before.keys.nearMisses, after.keys.nearMisses)) return false;
   if (!equal(before.keys.namesakes, after.keys.namesakes)) return false;

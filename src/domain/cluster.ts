@@ -344,6 +344,8 @@ export interface ClusterKeys {
   readonly members: ReadonlyMap<string, Key<Member>>;
   /** Beside Patroni: the members that it may promote, with their connection URLs. Absent = these keys are not beside Patroni. */
   readonly patroniCandidates?: ReadonlyMap<string, string | null>;
+  /** Beside Patroni: the latest major version among the running ones. Absent = unknown. */
+  readonly newestPatroni?: number;
   /** Beside Patroni: its key `initialize`. Absent = it has none. */
   readonly patroniIdentifier?: string;
   /** The `ModifyIndex` of each key that is not read but looks like configuration, by its name below the scope; absent = none. */

@@ -18,6 +18,8 @@ export interface CopyRequest {
     readonly plugin: string;
     /** PostgreSQL 17+: the copy is handed to PostgreSQL's own synchronisation. */
     readonly synced?: boolean;
+    /** PostgreSQL 17+: the copy is made without `failover`. Not together with `synced`. */
+    readonly unmarked?: boolean;
     /** The incarnation that was published when the copy was planned. The slot may be recreated while it is copied. */
     readonly incarnation?: Lsn | null;
   }[];

@@ -36,12 +36,22 @@ interface Layout {
   readonly plugin: number;
   /** The byte that says whether PostgreSQL's own synchronisation made the slot; null = the major has none. */
   readonly synced: number | null;
+  /** The byte of the `failover` option; null = the major has none. */
+  readonly failover: number | null;
   readonly size: number;
 }
 
 function layoutOf(major: number): Layout {
   if (major >= 17) {
-    return { version: 5, invalidated: { at: 104, bytes: 4 }, confirmedFlush: 112, plugin: 129, synced: 193, size: 200 };
+    return {
+      version: 5,
+      invalidated: { at: 104, bytes: 4 },
+      confirmedFlush: 112,
+      plugin: 129,
+      synced: 193,
+      failover: 194,
+      size: 200,
+    };
   }
   if (major === 16) {
     return {
@@ -50,6 +60,7 @@ function layoutOf(major: number): Layout {
       confirmedFlush: 112,
       plugin: 129,
       synced: null,
+      failover: null,
       size: 200,
     };
   }
@@ -60,6 +71,7 @@ function layoutOf(major: number): Layout {
       confirmedFlush: 112,
       plugin: 129,
       synced: null,
+      failover: null,
       size: 200,
     };
   }
@@ -70,10 +82,11 @@ function layoutOf(major: number): Layout {
       confirmedFlush: 112,
       plugin: 120,
       synced: null,
+      failover: null,
       size: 184,
     };
   }
-  return { version: 2, invalidated: null, confirmedFlush: 104, plugin: 112, synced: null, size: 176 };
+  return { version: 2, invalidated: null, confirmedFlush: 104, plugin: 112, synced: null, failover: null, size: 176 };
 }
 
 /**
@@ -121,19 +134,23 @@ export function twoPhaseAtIn(bytes: Buffer, major: number): Lsn | null {
  * advance or drop a copy that has this flag. `bytes`: a file that parseSlotFile accepts.
  */
 export function withoutSyncedMark(bytes: Buffer, major: number): Buffer {
-  return withSyncedByte(bytes, major, 0);
+  return withFlag(bytes, layoutOf(major).synced, 0);
 }
 
 /** The state file with the `synced` flag, so that PostgreSQL's own synchronisation advances and drops the copy. */
 export function withSyncedMark(bytes: Buffer, major: number): Buffer {
-  return withSyncedByte(bytes, major, 1);
+  return withFlag(bytes, layoutOf(major).synced, 1);
 }
 
-function withSyncedByte(bytes: Buffer, major: number, value: 0 | 1): Buffer {
-  const { synced } = layoutOf(major);
-  if (synced === null || bytes[synced] === value) return bytes;
+/** The state file without the `failover` option. `bytes`: a file that parseSlotFile accepts. */
+export function withoutFailoverMark(bytes: Buffer, major: number): Buffer {
+  return withFlag(bytes, layoutOf(major).failover, 0);
+}
+
+function withFlag(bytes: Buffer, at: number | null, value: 0 | 1): Buffer {
+  if (at === null || bytes[at] === value) return bytes;
   const copy = Buffer.from(bytes);
-  copy[synced] = value;
+  copy[at] = value;
   copy.writeUInt32LE(crc32c(copy.subarray(uncheckedBytes)), 4);
   return copy;
 }

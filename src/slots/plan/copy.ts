@@ -1,18 +1,19 @@
 import { backoffMs, fractionOf } from '../../base/backoff.ts';
 import type { Action } from '../../domain/action.ts';
 import { leaderName, noKeys } from '../../domain/cluster.ts';
+import type { CopyRequest } from '../../domain/local.ts';
 import { hasReached } from '../../domain/lsn.ts';
 import type { Reason } from '../../domain/reason.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import type { Method } from '../../domain/slot.ts';
 import { serverLists } from '../../domain/url.ts';
 import { majorOf, versionText } from '../../domain/version.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, type FollowedSlot, freshLook, ownUpstream, sessionId } from '../../turn/select.ts';
+import { isBesidePatroni } from '../../turn/site.ts';
 import type { LocalView, View } from '../../turn/view.ts';
 import { wouldPauseCommits } from '../view/commit-pause.ts';
-import { mayRestartFor, methodsOf, whyNoRestart } from '../view/method.ts';
+import { mayRestartFor, methodOf, whyNoRestart } from '../view/method.ts';
 import { followsRemoteSlots, remoteUpstream } from '../view/standby-cluster.ts';
 import { hasRoom, retentionObstacle, roomReason } from './budget.ts';
 import { mayStart } from './may-start.ts';
@@ -24,6 +25,8 @@ const batchMs = 300;
 const upstreamTimeoutMs = 10_000;
 /** The wait before the same slot is copied again, so that it can't restart a standby in a loop. */
 const recopyBackoff = { firstMs: 10_000, factor: 4, maxMs: 3_600_000 };
+/** A major version of Patroni. */
+const dropsMarkedCopiesSince = 5;
 
 /**
  * Plans the file copy: which slots, when, and whose turn it is. A lock in Consul makes standbys take turns, so that only one of a
@@ -58,7 +61,7 @@ export function planCopy(
   if (missing.length > 0 && view.nowMs - view.memory.missing.sinceMs < batchMs) return held;
   const upstream = upstreamWithout(view, missing);
   if (upstream !== null) return [hold(subject, { code: 'upstream_first', upstream }), ...held];
-  const copy = copyAction(sessionId(view.session) ?? '', url, due, damaged, methodsOf(view, look));
+  const copy = copyAction(view, look, url, due, damaged);
   // During the back-off after a failure, the turn is free for other standbys.
   const answer = mayStart(view, copy);
   if (answer.kind === 'wait') return [hold(subject, answer.why), ...held];
@@ -74,15 +77,15 @@ export function planCopy(
 }
 
 function copyAction(
-  session: string,
+  view: View,
+  look: ServerLook,
   primaryUrl: string,
   due: readonly FollowedSlot[],
   damaged: readonly FollowedSlot[],
-  methodOf: (slot: FollowedSlot) => Method,
 ): Action {
   return {
     kind: 'copy_slots',
-    session,
+    session: sessionId(view.session) ?? '',
     request: {
       primaryUrl,
       slots: due.map((slot) => ({
@@ -90,11 +93,26 @@ function copyAction(
         database: slot.report.database,
         plugin: slot.report.plugin,
         incarnation: slot.report.incarnation,
-        ...(methodOf(slot) === 'native' ? { synced: true } : {}),
+        ...marksOf(view, look, slot),
       })),
       replace: due.filter((slot) => damaged.includes(slot)).map((slot) => slot.name),
     },
   };
+}
+
+/**
+ * Patroni 5.0 drops a standby's slot that has `failover` but is not `synced`, whatever `ignore_slots` says, and each new copy would
+ * cost a restart. Such a copy therefore lacks the mark, like one from the template, and gets it after a promotion. Elsewhere it keeps
+ * the mark, so that the gate applies from the promotion on.
+ */
+function marksOf(
+  view: View,
+  look: ServerLook,
+  slot: FollowedSlot,
+): Pick<CopyRequest['slots'][number], 'synced' | 'unmarked'> {
+  if (methodOf(view, look, slot) === 'native') return { synced: true };
+  const mayBeDropped = isBesidePatroni(view) && (view.consul.keys?.newestPatroni ?? Infinity) >= dropsMarkedCopiesSince;
+  return slot.report.failover && mayBeDropped ? { unmarked: true } : {};
 }
 
 /** Why this slot is left out of the next copy; null = it is included. One slot's problem must not delay the others (S5). */

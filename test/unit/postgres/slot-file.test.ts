@@ -6,6 +6,7 @@ import {
   checkSnapshotFile,
   parseSlotFile,
   withConfirmed,
+  withoutFailoverMark,
   withoutSyncedMark,
 } from '../../../src/postgres/files/slot-file.ts';
 import { assertProperty, met } from '../../support/property.ts';
@@ -117,6 +118,14 @@ describe('the state file of a slot', () => {
     for (const major of [17, 18] as const)
       expect(withoutSyncedMark(marked(major), major)).toEqual(realSlotFiles[major]);
     expect(withoutSyncedMark(marked(16), 16)).toEqual(marked(16));
+  });
+
+  test('loses the failover option where there is one, and nothing else', () => {
+    const marked = (major: 16 | 17 | 18, value: number): Buffer =>
+      forged(realSlotFiles[major], (copy) => copy.writeUInt8(value, 194));
+    for (const major of [17, 18] as const)
+      expect(withoutFailoverMark(marked(major, 1), major)).toEqual(marked(major, 0));
+    expect(withoutFailoverMark(marked(16, 1), 16)).toEqual(marked(16, 1));
   });
 
   test('takes a later confirmed position, and no earlier one', () => {

@@ -13,6 +13,7 @@ import {
   checkSnapshotFile,
   parseSlotFile,
   type SlotState,
+  withoutFailoverMark,
   withoutSyncedMark,
   withSyncedMark,
 } from '../../../postgres/files/slot-file.ts';
@@ -29,7 +30,7 @@ export type WantedSlot = CopyRequest['slots'][number];
 export interface FetchedSlot {
   readonly name: string;
   readonly state: SlotState;
-  /** As on the primary, except for the mark of PostgreSQL's own synchronisation. */
+  /** As on the primary, except for the marks of PostgreSQL's own synchronisation. */
   readonly stateFile: Buffer;
   /** The serialized snapshot of its restart position; null = the primary has none there. */
   readonly snapshotFile: Buffer | null;
@@ -127,7 +128,6 @@ async function fetchSlot(
   const skipped = (why: string): Fetched => ({ skipped: { name: wanted.name, why } });
   // The name becomes part of file paths on both servers.
   if (!slotNamePattern.test(wanted.name)) return skipped('the name is not a valid slot name');
-  const marked = wanted.synced === true ? withSyncedMark : withoutSyncedMark;
   const readState = (): Promise<Buffer> => primary.run(readBinaryFile(`pg_replslot/${wanted.name}/state`), signal);
   try {
     let before = parseSlotFile(await readState(), major);
@@ -136,7 +136,7 @@ async function fetchSlot(
       const stateFile = await readState();
       const state = parseSlotFile(stateFile, major);
       if (state.restartLsn === before.restartLsn)
-        return { slot: { name: wanted.name, state, stateFile: marked(stateFile, major), snapshotFile } };
+        return { slot: { name: wanted.name, state, stateFile: withMarks(wanted, stateFile, major), snapshotFile } };
       before = state;
     }
     return skipped(`its restart position moved during each of ${attempts} attempts to read its files`);
@@ -149,6 +149,12 @@ async function fetchSlot(
       return skipped(error.message);
     throw error;
   }
+}
+
+function withMarks({ synced, unmarked }: WantedSlot, stateFile: Buffer, major: number): Buffer {
+  if (synced === true) return withSyncedMark(stateFile, major);
+  const unsynced = withoutSyncedMark(stateFile, major);
+  return unmarked === true ? withoutFailoverMark(unsynced, major) : unsynced;
 }
 
 async function readSnapshot(primary: Connection, restartLsn: Lsn, signal: AbortSignal): Promise<Buffer | null> {

@@ -41,6 +41,22 @@ test('a missing slot is copied when it is our turn', () => {
   expect(actionsOf(ready(), 'copy_slots')).toEqual([{ kind: 'copy_slots', session: sessionOf('beta'), request }]);
 });
 
+test.each([
+  ['without Patroni', null, undefined, undefined],
+  ['beside Patroni 4', { dropsCopies: false, copies: [] }, 4, undefined],
+  ['beside Patroni 5', { dropsCopies: false, copies: [] }, 5, true],
+  ['beside a Patroni of unknown version', { dropsCopies: false, copies: [] }, undefined, true],
+])('the copy of a failover slot lacks the mark only where Patroni may drop it: %s', (_, patroni, major, unmarked) => {
+  const keys = someKeys({
+    ...turn(sessionOf('beta')),
+    status: statusKey({ logical: reports(['orders', aLogicalReport({ failover: true })]) }),
+    ...(major === undefined ? {} : { newestPatroni: major }),
+  });
+  const config = aConfig({ patroni }, { method: 'file_copy', restart: 'allow' });
+  const [copy] = actionsOf(ready(none, { config, consul: { ...oursTurn.consul, keys } }), 'copy_slots');
+  expect(copy?.request.slots.map((slot) => slot.unmarked)).toEqual([unmarked]);
+});
+
 test('the turn is taken first', () => {
   expect(kindsOf(withLook('beta', none, longMissing))).toEqual(
     ['publish_member', 'register_service', 'take_turn'].sort(),

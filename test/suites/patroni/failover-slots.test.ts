@@ -1,0 +1,99 @@
+// Patroni 5.0 drops a standby's slots that have `failover` but are not `synced`, whatever `ignore_slots` says.
+
+import { describe, expect, test } from 'vitest';
+import type { Consumer } from '../../demo/consumer.ts';
+import type { Writer } from '../../demo/writer.ts';
+import { missingToManage } from '../../sandbox/binaries.ts';
+import type { SandboxMember } from '../../sandbox/cluster.ts';
+import { findPostgres } from '../../sandbox/locate.ts';
+import { clusterForTest, type ClusterUnderTest, oneStandby, slotkeeper } from '../../support/cluster.ts';
+import { untilWhole } from '../../support/managed-cluster.ts';
+import { waiting } from '../../support/next-primary.ts';
+import { ordersSlot, startConsumer, startWriter, untilMoreRows } from '../../support/orders.ts';
+import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
+import { forBothManagers, managerOf, startManagers } from '../../support/patroni/managers.ts';
+
+const major = 17;
+const missing = missingToManage((await findPostgres(major)).binDir);
+if (missing.length > 0)
+  console.warn(`NOT TESTED: failover slots (PG_BIN_DIR_${major} names no PostgreSQL with ${missing.join()})`);
+
+async function startCluster(failoverSlots: object): Promise<{ cluster: ClusterUnderTest; writer: Writer }> {
+  const dynamicConfig = {
+    ttl: 20,
+    loop_wait: 1,
+    retry_timeout: 3,
+    ignore_slots: [{ type: 'logical' }],
+    failover_slots: failoverSlots,
+    postgresql: { use_pg_rewind: true, parameters: { wal_level: 'logical' } },
+  };
+  const cluster = await clusterForTest({ ...forBothManagers(dynamicConfig, major), members: oneStandby });
+  await startManagers(cluster, ['patroni', 'patroni']);
+  const writer = await startWriter(cluster, 'alpha');
+  for (const member of cluster.members.values()) await startBeside(cluster.sandbox, member);
+  const declaration = JSON.stringify({ ...ordersSlot, failover: true });
+  await editConfig(cluster.member('alpha'), `failover_slots.slots.orders=${declaration}`);
+  await untilReadyOn(cluster.member('beta'));
+  return { cluster, writer };
+}
+
+const editConfig = (member: SandboxMember, setting: string) =>
+  slotkeeper(member, 'edit-config', '--force', '--set', setting);
+
+const untilReadyOn = (member: SandboxMember) =>
+  expect.poll(() => readyMembers(member, 'orders'), { ...waiting, timeout: 120_000 }).toContain(member.name);
+
+const marksOn = ({ server }: SandboxMember) =>
+  server.query(`select failover, synced from pg_replication_slots where slot_name = 'orders'`);
+
+/** Each run of Patroni's loop examines the slots, and changes the member's position while rows are written. */
+async function untilPatroniHasLooked(cluster: ClusterUnderTest, { name }: SandboxMember): Promise<void> {
+  const seen = new Set<string>();
+  const key = () => cluster.consul.request('GET', `/v1/kv/service/test/members/${name}?raw`);
+  await expect.poll(async () => seen.add(await key()).size, waiting).toBeGreaterThan(4);
+}
+
+async function switchOver(cluster: ClusterUnderTest): Promise<void> {
+  const body = JSON.stringify({ leader: 'alpha', candidate: 'beta' });
+  const answer = await fetch(`${cluster.member('alpha').agent.restUrl}/switchover`, { method: 'POST', body });
+  expect(answer.status, await answer.text()).toBe(200);
+  await expect.poll(() => untilWhole(cluster), waiting).toBe('beta');
+}
+
+async function expectEveryRow(writer: Writer, consumer: Consumer, afterId: number): Promise<void> {
+  await untilMoreRows(writer, 20);
+  const expected = [...writer.acknowledged.keys()].filter((id) => id > afterId);
+  await expect.poll(() => expected.filter((id) => !consumer.rows.has(id)), waiting).toEqual([]);
+}
+
+describe.runIf(missing.length === 0)('a failover slot beside Patroni 5.0', { timeout: 300_000 }, () => {
+  test('is copied by file once, and has its mark again after a promotion', async () => {
+    const { cluster, writer } = await startCluster({ method: 'file_copy', restart: 'allow' });
+    const beta = cluster.member('beta');
+    const afterId = Math.max(...writer.acknowledged.keys());
+    await untilPatroniHasLooked(cluster, beta);
+    expect(await managerOf(beta).log()).not.toContain("Dropped replication slot 'orders'");
+    expect(await marksOn(beta)).toEqual([{ failover: false, synced: false }]);
+
+    await switchOver(cluster);
+    await expect.poll(() => marksOn(beta), waiting).toEqual([{ failover: true, synced: false }]);
+    await untilReadyOn(cluster.member('alpha'));
+    await expectEveryRow(writer, startConsumer(cluster), afterId);
+  });
+
+  test('whose consumer is away is reported on the former primary, and returns there as the hint says', async () => {
+    const { cluster, writer } = await startCluster({});
+    const alpha = cluster.member('alpha');
+    const afterId = Math.max(...writer.acknowledged.keys());
+    await alpha.server.query('create table catalog_change (); drop table catalog_change');
+    await switchOver(cluster);
+    await expect.poll(() => slotkeeper(alpha, 'status').catch(String), waiting).toContain('you allow a restart');
+    expect(await readyMembers(alpha, 'orders')).not.toContain('alpha');
+
+    await editConfig(alpha, 'failover_slots.restart=allow');
+    await untilReadyOn(alpha);
+    await untilPatroniHasLooked(cluster, alpha);
+    expect(await marksOn(alpha)).toEqual([{ failover: true, synced: true }]);
+    await expectEveryRow(writer, startConsumer(cluster), afterId);
+  });
+});
