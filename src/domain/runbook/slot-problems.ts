@@ -261,7 +261,7 @@ export const slotProblems = {
     over: slotsSayReady,
     details: [
       '`failover_slots.restart: allow` ends this check for all later slots too, until you remove the setting.',
-      'Right before the stop, the standby that would replace this one must confirm a new WAL record within 3 seconds, and replay it if the server, a role or a database has `synchronous_commit = remote_apply`. Under `*`, that applies to every stream that PostgreSQL might choose.',
+      'Right before the stop, the standby that would replace this one must confirm two new WAL records in a row, each within 3 seconds. It must also replay them if the server, a role or a database has `synchronous_commit = remote_apply`. Under `*`, that applies to every stream that PostgreSQL might choose.',
       "A standby cluster's leader waits whenever the remote primary's `synchronous_standby_names` includes it, because it cannot see whether another standby there confirms commits. The first checkpoint then belongs on that remote primary.",
     ],
   },

@@ -22,17 +22,21 @@ FROM pg_catalog.pg_settings WHERE name = 'wal_writer_delay'`,
 }
 
 /** The streams of a primary, and whether each has confirmed WAL beyond `position`. A role without `pg_monitor` sees none. */
-export function confirmingStreams(position: Lsn, awaitsReplay: boolean): Statement<readonly ConfirmingStream[]> {
+export function confirmingStreams(
+  position: Lsn,
+  awaitsReplay: boolean,
+): Statement<readonly (ConfirmingStream & { readonly pid: number })[]> {
   return {
     verb: 'read what the standbys have confirmed',
     text: `
-SELECT r.application_name AS "applicationName", s.slot_name AS "slotName", r.sync_state AS "syncState",
+SELECT r.pid, r.application_name AS "applicationName", s.slot_name AS "slotName", r.sync_state AS "syncState",
   r.sync_priority AS priority, coalesce(r.${awaitsReplay ? 'replay_lsn' : 'flush_lsn'} > $1::pg_catalog.pg_lsn, false) AS "hasConfirmed"
 FROM pg_catalog.pg_stat_replication AS r LEFT JOIN pg_catalog.pg_replication_slots AS s ON s.active_pid = r.pid
 WHERE r.state = 'streaming'`,
     values: [formatLsn(position)],
     read: rowsOf(
       z.object({
+        pid: z.number(),
         applicationName: z.string(),
         slotName: z.string().nullable(),
         syncState: z.string(),
