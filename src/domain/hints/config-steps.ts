@@ -58,7 +58,7 @@ export const configSteps = named({
     run(
       shell`slotkeeper edit-config --set synchronous_mode_strict=false`,
       anywhere,
-      'commits are then acknowledged without a standby',
+      'commits are acknowledged without a standby until you set it to true again',
     ),
   setTtl: (seconds: number | string = '<seconds>') => run(shell`slotkeeper edit-config --set ttl=${seconds}`, anywhere),
   correctSetting: (path: string = '<setting>', value: string = '<value>') =>

@@ -19,6 +19,8 @@ import { ongoingFailures } from './may-start.ts';
 import { enforcerOf, gateOverruledAtMs, wantedSlots } from './standby-gate.ts';
 import { followedOnPrimary } from './status.ts';
 
+type NamedSlot = readonly [string, GateSlotMemory];
+
 /** With an unlimited grace period: how long consumers wait for a standby before that is reported. */
 const timeoutMs = 10_000;
 /** A reload takes a moment, so the agent first waits for its effect. */
@@ -160,7 +162,7 @@ function waits(view: View, look: ServerLook, slots: ReadonlyMap<string, GateSlot
       code: 'gate_waits',
       severity: 'error',
       what: `consumers are stalled, waiting for these standbys: ${describe(overdue)}`,
-      fix: hints.gate_waits(siteOf(view), wayOn(view, look, asked, inService)),
+      fix: hints.gate_waits(siteOf(view), wayOn(view, look, overdue, inService)),
     },
   ];
 }
@@ -185,12 +187,13 @@ export function foreignGateFix(view: View, look: ServerLook, { setting, slots }:
   if (setting === 'synchronized_standby_slots' && isGateOfPatroni(view))
     return `let Patroni shorten the list, which it does not in synchronous_mode_strict. If ALTER SYSTEM has set ${setting}, reset that: it overrides Patroni's list`;
   const rest = namesInList(look, setting).filter((name) => !slots.includes(name));
+  const until = 'until those standbys are back, which lets consumers get ahead of them';
   return look.settings.forbidsAlterSystem === true
-    ? `remove those names from ${setting} in the server's configuration, then reload the server`
-    : hint`remove those names from the list: ${step.alterSystem(view.self.name, setting, rest.join(','), true)}`;
+    ? `remove those names from ${setting} in the server's configuration ${until}, then reload the server`
+    : hint`remove those names from the list ${until}: ${step.alterSystem(view.self.name, setting, rest.join(','), true)}`;
 }
 
-function wayOn(view: View, look: ServerLook, asked: number, inService: number): Advice {
+function wayOn(view: View, look: ServerLook, overdue: readonly NamedSlot[], inService: number): Advice {
   // Without the leader key the agent changes nothing, whatever the configuration says.
   if (!mayPublish(view)) {
     const setting =
@@ -200,10 +203,12 @@ function wayOn(view: View, look: ServerLook, asked: number, inService: number): 
       ? setParameter(siteOf(view), setting, '', 'reload')
       : step.resetSystem(view.self.name, setting);
   }
-  // In strict synchronous mode, commits wait for the same standbys.
-  const isStrict = configOf(view)?.lead.synchronousModeStrict === true && listedAsSynchronous(view).size > 0;
-  if (isStrict) return step.endStrictMode();
-  if (asked === -1) return step.limitGateGrace();
+  // Strict mode keeps a synchronous standby in the list, and commits wait for it too.
+  const synchronous = listedAsSynchronous(view);
+  const isStrict = configOf(view)?.lead.synchronousModeStrict === true;
+  if (isStrict && overdue.some(([, { member }]) => member !== null && synchronous.has(member)))
+    return step.endStrictMode();
+  if (requiredCount(view) === -1) return step.limitGateGrace();
   return step.lowerGateCount(inService);
 }
 
@@ -229,6 +234,6 @@ function requiredCount(view: View): number {
   return configOf(view)?.failoverSlots.standbySlotsMinConfirmed ?? -1;
 }
 
-function describe(slots: readonly (readonly [string, GateSlotMemory])[]): string {
+function describe(slots: readonly NamedSlot[]): string {
   return slots.map(([name, { out }]) => `${name} (${out?.why ?? 'in service'})`).join(', ');
 }

@@ -297,6 +297,18 @@ describe('N of M', () => {
   });
 });
 
+test.each([
+  ['gamma', 'synchronous_mode_strict=false'],
+  ['beta', 'standby_slots_grace=10'],
+])('in strict mode, with %s synchronous and gamma away, the hint sets %s', (synchronous, setting) => {
+  const gated = gateConfig({ standbySlotsGraceSeconds: -1 });
+  const config = { ...gated, lead: { ...gated.lead, synchronousMode: true, synchronousModeStrict: true } };
+  const keys = gateKeys({ sync: aKey({ leader: 'alpha', standbys: [synchronous] }) });
+  const view = aGateView({ config, consul: { contact: { kind: 'good', atMs: nowMs }, keys } });
+  const [problem] = gateProblemsOf(steps(aRun(view, aGateLook()), 60, withGamma(dead)));
+  expect(textOf(problem?.fix ?? null)).toContain(setting);
+});
+
 test('whom the key sync lists is waited for however long it is away: it may lead next', () => {
   const sync = (standbys: readonly string[]) => {
     const keys = gateKeys({ sync: aKey({ leader: 'alpha', standbys }) });
