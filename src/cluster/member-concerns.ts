@@ -18,7 +18,7 @@ import { isBesidePatroni } from './patroni-election.ts';
 import { runningPrimaryOf } from './ranking.ts';
 import { isRebuilding } from './rebuilding-members.ts';
 import { type MissingMember, missingMembersIn } from './roster.ts';
-import { hidesStream, silentStandbysIn } from './silent-standbys.ts';
+import { hidesStream, isSlotUnused, silentStandbysIn } from './silent-standbys.ts';
 import { isStoppedFormerPrimary, repointHint, stoppedServerHint } from './way-back.ts';
 
 /** What is wrong with the members, the missing ones first. */
@@ -195,11 +195,9 @@ function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): rea
     return [concern('it is not known to stream from any member', fix)];
   }
   if (replicationState === 'streaming') {
-    // A WAL receiver that hangs still says `streaming` after its upstream has closed the connection.
     const slot = extras.primarySlotName ?? '';
-    const isUnused = keys.members.get(extras.upstream)?.value?.extras?.physical.get(slot)?.active === false;
     const found = `its slot ${slot} on ${extras.upstream} is not in use, although it reports streaming`;
-    return isUnused ? [concern(found, 'check its WAL receiver, its storage and its network')] : [];
+    return isSlotUnused(keys, member) ? [concern(found, 'check its WAL receiver, its storage and its network')] : [];
   }
   if (abandonedLeader(keys).length > 0) return [];
   const found = `it does not stream from ${extras.upstream}${replicationState === null ? '' : ` (${replicationState})`}`;

@@ -19,6 +19,12 @@ export function replicationStateIn(keys: ClusterKeys, name: string): string | nu
   return state === 'streaming' && silentStandbysIn(keys).has(name) ? null : state;
 }
 
+/** Whether the upstream shows this member's slot as unused. A WAL receiver that hangs still says `streaming` then. */
+export function isSlotUnused({ members }: ClusterKeys, { extras }: Member): boolean {
+  const upstream = members.get(extras?.upstream ?? '')?.value;
+  return upstream?.extras?.physical.get(extras?.primarySlotName ?? '')?.active === false;
+}
+
 /** Whether the role of this member's agent may not see the WAL receiver. The agent reports that as a problem. */
 export function hidesStream({ extras }: Member): boolean {
   return extras?.problems.includes('privilege_monitor') === true;

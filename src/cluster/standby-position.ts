@@ -7,7 +7,7 @@ import { furthestInKey } from './member-position.ts';
 import { currentStatus, flushedThrough, promotesItself } from './members.ts';
 import { memberSlotIn } from './names.ts';
 import { lagInElection } from './patroni-election.ts';
-import { replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
+import { isSlotUnused, replicationStateIn, silentStandbysIn } from './silent-standbys.ts';
 import { withinStreamLag } from './standby-lag.ts';
 import { isSyncStandby } from './sync.ts';
 
@@ -50,6 +50,6 @@ export function receivedBy(keys: ClusterKeys, name: string, member: Member): Lsn
 
 /** The position with which this standby would enter a failover that begins now. */
 export function positionInFailover(keys: ClusterKeys, name: string, member: Member): Lsn {
-  const hasAll = replicationStateIn(keys, name) === 'streaming' && lackingOn(keys, name) === null;
-  return hasAll ? everything : furthestInKey(member);
+  const streams = replicationStateIn(keys, name) === 'streaming' && !isSlotUnused(keys, member);
+  return streams && lackingOn(keys, name) === null ? everything : furthestInKey(member);
 }

@@ -80,6 +80,14 @@ test('the health is a warning while a failover would lose much WAL', () => {
   ]);
 });
 
+test('a standby whose slot is unused is not the best one, although it reports streaming', () => {
+  const best = (alpha: typeof alphaWithUnusedSlot) =>
+    summarize('demo', someKeys({ members: membersOf({ alpha, beta: aMember('beta'), gamma: aMember('gamma') }) }), [])
+      .outlook;
+  expect(best(aMember('alpha'))).toContain('beta is the best');
+  expect(best(alphaWithUnusedSlot)).toContain('gamma is the best');
+});
+
 test.for<[string, ClusterKeys, ClusterHealth, string | null]>([
   ['nothing is wrong', someKeys(), 'ok', null],
   ['a member is missing', lacksGamma, 'warning', 'gamma: its agent is not in Consul; last seen 2026-01-02 03:04 UTC'],
