@@ -30,7 +30,7 @@ import { membersBeside, type Target } from '../promote/ask-servers.ts';
 import { toJson } from '../terminal/json.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { unlessInterrupted } from '../waiting.ts';
-import { isStreamTo, objectionsTo } from './successor.ts';
+import { confirmsWal, isStreamTo, objectionsTo } from './successor.ts';
 
 export interface DemoteOptions extends HostOptions {
   readonly candidate: string | null;
@@ -67,14 +67,17 @@ async function demoteOn(host: Host, options: DemoteOptions, terminal: Terminal):
   const stalled = stalledConsumersIn(keys);
   const start = await howItStarts(work, config.postgresql.control);
   const look = await lookUnlessStopping(host);
+  const refuseFor = (objections: readonly string[]): void => {
+    for (const objection of objections) terminal.err(`slotkeeper: ${options.force ? 'warning: ' : ''}${objection}`);
+    if (objections.length > 0 && !options.force) throw new Error(`${name} was not demoted; --force overrides that`);
+  };
   if (look === null) {
     say(
       `${name} is no longer running, so only the WAL of ${successor} is checked; slotkeeper promote checks the rest.`,
     );
   } else {
     const objections = objectionsTo(successor, keys, name, look);
-    for (const objection of objections) terminal.err(`slotkeeper: ${options.force ? 'warning: ' : ''}${objection}`);
-    if (objections.length > 0 && !options.force) throw new Error(`${name} was not demoted; --force overrides that`);
+    refuseFor(objections);
     if (objections.length === 0) say(`${successor} streams, can be promoted, and keeps every slot.`);
     for (const slot of stalled)
       say(
@@ -89,6 +92,11 @@ async function demoteOn(host: Host, options: DemoteOptions, terminal: Terminal):
     say('Nothing was changed.');
     report(null);
     return;
+  }
+  if (look !== null) {
+    await writeCheckpoint(host);
+    // After the checkpoint, because that writes WAL on an idle server too.
+    if (!(await confirmsWal(host, successor))) refuseFor([`${successor} does not confirm new WAL`]);
   }
   if ((await majorOf(work)) >= signalFilesSince) await removeRecoveryTarget(host);
   await stopPrimary(host, look === null ? null : successor);
@@ -143,17 +151,20 @@ async function lookUnlessStopping({ work, ports, stop }: Host): Promise<ServerLo
   }
 }
 
-/** `successor` null = the shutdown has begun, so its walsender can no longer be identified. */
-async function stopPrimary(host: Host, successor: string | null): Promise<void> {
-  const { work, config, keys, say, stop } = host;
-  const { control } = config.postgresql;
-  if (successor === null) return stopOnHost(work, control, everything, stop);
-  // This shortens the shutdown's own checkpoint, during which nobody can write.
+/** This shortens the shutdown's own checkpoint, during which nobody can write. */
+async function writeCheckpoint({ work, say, stop }: Host): Promise<void> {
   say('Writing a checkpoint.');
   await checkpointLocally(work, stop).catch((error: unknown) => {
     stop.throwIfAborted();
     say(`The shutdown may take longer: ${describeError(error)}.`);
   });
+}
+
+/** `successor` null = the shutdown has begun, so its walsender can no longer be identified. */
+async function stopPrimary(host: Host, successor: string | null): Promise<void> {
+  const { work, config, keys, say, stop } = host;
+  const { control } = config.postgresql;
+  if (successor === null) return stopOnHost(work, control, everything, stop);
   const connection = await connectLocally(work, stop);
   const standbys = await connection.run(physicalWalsenders(), stop).finally(() => connection.close());
   const senders = standbys.filter((sender) => isStreamTo(sender, successor, keys)).map(({ pid }) => pid);

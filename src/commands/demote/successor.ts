@@ -2,9 +2,15 @@ import { currentStatus } from '../../cluster/members.ts';
 import { fateOf, isHarmless } from '../../cluster/slot-outlook.ts';
 import { standbysIn } from '../../cluster/standby-outlook.ts';
 import { type ClusterKeys, leaderName } from '../../domain/cluster.ts';
+import { isPast } from '../../domain/lsn.ts';
 import { isStreamOf } from '../../domain/member-stream.ts';
 import { sentenceOf } from '../../domain/reason.ts';
 import type { ReplicationClient, ServerLook } from '../../domain/server.ts';
+import { pause } from '../../postgres/control/pause.ts';
+import type { Host } from '../host/host-command.ts';
+
+const confirmsWithinMs = 5_000;
+const pollMs = 50;
 
 /** A standby that was set up by hand may have names of its own. */
 export function isStreamTo(
@@ -34,4 +40,19 @@ export function objectionsTo(successor: string, keys: ClusterKeys, self: string,
       return `on ${successor}, slot ${slot.slot} ${fateOf(slot)}${why}`;
     }),
   ];
+}
+
+/** Whether the successor has confirmed all WAL, or confirms more of it. The primary lists a stream that hangs as `streaming`. */
+export async function confirmsWal({ ports, keys, work, stop }: Host, successor: string): Promise<boolean> {
+  const { clock } = work.settings;
+  const untilMs = clock.monotonicMs() + confirmsWithinMs;
+  let first: ReplicationClient['flushLsn'];
+  for (;;) {
+    const { replication } = await ports.server.look(stop);
+    const stream = replication.find((client) => isStreamTo(client, successor, keys));
+    first ??= stream?.flushLsn;
+    if (stream?.unconfirmedBytes === 0n || (first !== undefined && isPast(stream?.flushLsn, first))) return true;
+    if (clock.monotonicMs() >= untilMs) return false;
+    await pause(clock, pollMs, stop);
+  }
 }

@@ -4,6 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { emptyFolder } from '../../sandbox/base-backup.ts';
+import { signalProcess } from '../../sandbox/system.ts';
 import { timeoutMs, untilLeads, untilReady } from '../../support/cluster-state.ts';
 import { clusterForTest, oneStandby, slotkeeper, twoStandbys, useCluster } from '../../support/cluster.ts';
 import { completePostgres } from '../../support/majors.ts';
@@ -80,6 +81,19 @@ describe.each(await completePostgres())('on PostgreSQL $major', { timeout: 20 * 
         .slice(0, 2 * rounds)
         .join(' ')}`,
     );
+  });
+
+  test("demote leaves the primary running if the successor's stream hangs", async () => {
+    const [receiver] = await member(other(primary)).server.query<{ pid: number }>(
+      'select pid from pg_stat_wal_receiver',
+    );
+    signalProcess(receiver!.pid, 'SIGSTOP');
+    const { code, output } = await runCommand(member(primary), ['demote']).finally(() =>
+      signalProcess(receiver!.pid, 'SIGCONT'),
+    );
+    expect([code, output]).toEqual([1, expect.stringContaining('does not confirm new WAL')]);
+    expect(await member(primary).server.isInRecovery()).toBe(false);
+    await untilWhole();
   });
 
   test.each([
