@@ -3,6 +3,7 @@ import { type ClusterKeys, leaderName, type Member } from '../domain/cluster.ts'
 import type { DynamicConfig, Tags } from '../domain/config.ts';
 import type { Candidacy } from '../domain/lead.ts';
 import { codeOf, type Reason, type ReasonCode, sentenceOf } from '../domain/reason.ts';
+import { isBesidePatroni, lacksPatroniVotes } from './patroni-election.ts';
 import { lacksExpectedVotes } from './quorum.ts';
 import { unreadySlotsOf } from './slot-risk.ts';
 import { isSyncStandby, synchronyIn } from './sync.ts';
@@ -33,9 +34,9 @@ export function whyNot(keys: ClusterKeys, name: string, occasion: Occasion): Rea
   const key = keys.members.get(name);
   if (key?.session == null) return { code: 'candidate_absent', member: name };
   if (key.value === null) return { code: 'candidate_unreadable', member: name };
-  return occasion.kind === 'election'
-    ? (notElected(name, key.value) ?? lacksExpectedVotes(keys, name))
-    : notHandedTo(keys, name, key.value, occasion);
+  if (occasion.kind !== 'election') return notHandedTo(keys, name, key.value, occasion);
+  const lacksVotes = isBesidePatroni(keys) ? lacksPatroniVotes : lacksExpectedVotes;
+  return notElected(name, key.value) ?? lacksVotes(keys, name);
 }
 
 /** The members other than the leader that can take over; sorted. */

@@ -1,12 +1,18 @@
-import type { ClusterKeys, Status } from '../domain/cluster.ts';
+import { type ClusterKeys, leaderName, type Status } from '../domain/cluster.ts';
 import { lagBehind } from '../domain/lag.ts';
 import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Reason } from '../domain/reason.ts';
 import { configIn } from './config.ts';
-import { mayLackCommits } from './sync.ts';
+import { silentStandbysIn } from './silent-standbys.ts';
+import { mayLackCommits, synchronyIn } from './sync.ts';
 
 export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
   return patroniCandidates !== undefined;
+}
+
+/** From version 5.0 on, Patroni drops a standby's slot that has `failover` but is not `synced`, whatever `ignore_slots` says. */
+export function mayDropFailoverSlots(keys: ClusterKeys): boolean {
+  return isBesidePatroni(keys) && (keys.newestPatroni ?? Infinity) >= 5;
 }
 
 /** The lag of a standby at this position, as the cluster's manager judges it. Patroni counts skipped WAL. */
@@ -32,6 +38,35 @@ export function patroniRefuses(keys: ClusterKeys, name: string, lacks: bigint | 
   if (unlisted?.code === 'not_synchronous' && lead.quorumCommit !== true) return unlisted;
   const allowed = lead.maximumLagOnFailoverBytes;
   return lacks !== null && lacks > allowed ? { code: 'lags', bytes: lacks, allowed } : null;
+}
+
+/**
+ * The votes that Patroni would lack for this standby after quorum commit. The voters are Patronis, so one counts unless an agent
+ * shows that its server is no working standby.
+ */
+export function lacksPatroniVotes(keys: ClusterKeys, name: string): Reason | null {
+  const synchrony = synchronyIn(keys, configIn(keys));
+  const candidate = patroniNameOf(keys, name);
+  if (synchrony.kind !== 'quorum' || synchrony.leader === candidate) return null;
+  const { leader, standbys, quorum } = synchrony;
+  const silent = silentStandbysIn(keys);
+  const agents = [...keys.members].filter(([, { session }]) => session !== null);
+  const isStandby = (voter: string, ifUnknown: boolean): boolean => {
+    const [member, key] = agents.find(([each]) => patroniNameOf(keys, each) === voter) ?? [];
+    if (member === undefined || key?.value == null) return ifUnknown;
+    return (
+      member !== leaderName(keys) &&
+      key.value.state === 'running' &&
+      key.value.role === 'replica' &&
+      !silent.has(member)
+    );
+  };
+  const votes = (voter: string): boolean =>
+    keys.patroniCandidates?.has(voter) === true && isStandby(voter, voter !== leader);
+  // A listed candidate votes for itself.
+  const missing = standbys.filter((voter) => voter !== candidate && !votes(voter));
+  const isElected = standbys.length - missing.length > quorum || votes(leader);
+  return isElected ? null : { code: 'quorum_commit', leader, missing };
 }
 
 /** An agent need not have the name of its Patroni. */

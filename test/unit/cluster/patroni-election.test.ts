@@ -82,6 +82,20 @@ describe('the outlook beside Patroni', () => {
     expect(outlookOf(keys).successor).toBe('beta');
   });
 
+  test.for([
+    ['its agent runs', {}, ['beta', 'gamma'], null],
+    ['it has no agent', null, ['beta', 'gamma'], null],
+    ['its server is stopped', { state: 'stopped' }, ['beta', 'gamma'], 'quorum_commit'],
+    ['its Patroni is not running', {}, ['beta'], 'quorum_commit'],
+  ] as const)("counts the vote of another standby's Patroni: %s", ([, gamma, patronis, code]) => {
+    const keys = beside({ synchronous_mode: 'quorum' }, 0n);
+    const members = new Map(keys.members);
+    if (gamma !== null) members.set('gamma', aKey(aMember('gamma', gamma), { session: sessionOf('gamma') }));
+    const patroniCandidates = new Map(['alpha', ...patronis].map((name) => [name, null]));
+    const sync = aKey({ leader: 'alpha', standbys: ['beta', 'gamma'], quorum: 1 });
+    expect(outlookOf({ ...keys, members, patroniCandidates, sync }).standbys[0]?.unfit?.code ?? null).toBe(code);
+  });
+
   test("names Patroni's pause, and gives patronictl the name that it knows", () => {
     const keys = beside({ pause: true }, 0n, cutOff);
     const members = new Map([...keys.members].filter(([name]) => name !== 'alpha'));
