@@ -1,4 +1,5 @@
 import { backoffMs, fractionOf } from '../../base/backoff.ts';
+import { mayDropFailoverSlots } from '../../cluster/patroni-election.ts';
 import type { Action } from '../../domain/action.ts';
 import { leaderName, noKeys } from '../../domain/cluster.ts';
 import type { CopyRequest } from '../../domain/local.ts';
@@ -10,7 +11,6 @@ import { majorOf, versionText } from '../../domain/version.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
 import { mandateOf } from '../../turn/mandate.ts';
 import { configOf, type FollowedSlot, freshLook, ownUpstream, sessionId } from '../../turn/select.ts';
-import { isBesidePatroni } from '../../turn/site.ts';
 import type { LocalView, View } from '../../turn/view.ts';
 import { wouldPauseCommits } from '../view/commit-pause.ts';
 import { mayRestartFor, methodOf, whyNoRestart } from '../view/method.ts';
@@ -25,8 +25,6 @@ const batchMs = 300;
 const upstreamTimeoutMs = 10_000;
 /** The wait before the same slot is copied again, so that it can't restart a standby in a loop. */
 const recopyBackoff = { firstMs: 10_000, factor: 4, maxMs: 3_600_000 };
-/** A major version of Patroni. */
-const dropsMarkedCopiesSince = 5;
 
 /**
  * Plans the file copy: which slots, when, and whose turn it is. A lock in Consul makes standbys take turns, so that only one of a
@@ -101,9 +99,8 @@ function copyAction(
 }
 
 /**
- * Patroni 5.0 drops a standby's slot that has `failover` but is not `synced`, whatever `ignore_slots` says, and each new copy would
- * cost a restart. Such a copy therefore lacks the mark, like one from the template, and gets it after a promotion. Elsewhere it keeps
- * the mark, so that the gate applies from the promotion on.
+ * Each copy that Patroni drops costs another restart. Where it would drop one for its `failover` mark, the copy lacks the mark, like
+ * one from the template, and gets it after a promotion. Elsewhere it keeps the mark, so that the gate applies from the promotion on.
  */
 function marksOf(
   view: View,
@@ -111,12 +108,23 @@ function marksOf(
   slot: FollowedSlot,
 ): Pick<CopyRequest['slots'][number], 'synced' | 'unmarked'> {
   if (methodOf(view, look, slot) === 'native') return { synced: true };
-  const mayBeDropped = isBesidePatroni(view) && (view.consul.keys?.newestPatroni ?? Infinity) >= dropsMarkedCopiesSince;
-  return slot.report.failover && mayBeDropped ? { unmarked: true } : {};
+  return slot.report.failover && mayDropFailoverSlots(view.consul.keys ?? noKeys) ? { unmarked: true } : {};
+}
+
+/** Without `ignore_slots`, Patroni keeps only the slots that it copies itself, and those with the `failover` mark. */
+function wouldPatroniDrop(view: View, look: ServerLook, slot: FollowedSlot): boolean {
+  const patroni = configOf(view)?.patroni;
+  if (patroni?.dropsCopies !== true || patroni.copies.includes(slot.name)) return false;
+  return !slot.report.failover || marksOf(view, look, slot).unmarked === true;
 }
 
 /** Why this slot is left out of the next copy; null = it is included. One slot's problem must not delay the others (S5). */
 function notYet(view: View, look: ServerLook, slot: FollowedSlot): Reason | null {
+  if (mayRestartFor(view, look) && wouldPatroniDrop(view, look, slot))
+    return {
+      code: 'could_not_be_copied',
+      message: 'Patroni would drop the copy, because ignore_slots does not cover it',
+    };
   const copies = view.memory.copies.get(slot.name);
   if (copies !== undefined) {
     const hasMoved = copies.triedFrom !== null && copies.triedFrom !== slot.report.restartLsn;

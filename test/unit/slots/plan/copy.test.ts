@@ -50,11 +50,20 @@ test.each([
   const keys = someKeys({
     ...turn(sessionOf('beta')),
     status: statusKey({ logical: reports(['orders', aLogicalReport({ failover: true })]) }),
+    ...(patroni === null ? {} : { patroniCandidates: new Map() }),
     ...(major === undefined ? {} : { newestPatroni: major }),
   });
   const config = aConfig({ patroni }, { method: 'file_copy', restart: 'allow' });
   const [copy] = actionsOf(ready(none, { config, consul: { ...oursTurn.consul, keys } }), 'copy_slots');
   expect(copy?.request.slots.map((slot) => slot.unmarked)).toEqual([unmarked]);
+});
+
+test('no standby is restarted for a copy that Patroni would drop', () => {
+  const beside = (copies: readonly string[]) =>
+    ready(none, { config: aConfig({ patroni: { dropsCopies: true, copies } }, { restart: 'allow' }) });
+  expect(kindsOf(beside([]))).not.toContain('copy_slots');
+  expect(holdOf(beside([]), 'slot orders')).toContain('ignore_slots does not cover it');
+  expect(kindsOf(beside(['orders']))).toContain('copy_slots');
 });
 
 test('the turn is taken first', () => {
