@@ -14,7 +14,8 @@ import { rankingIn } from './known-servers.ts';
 import { lastCopiesOf } from './last-copies.ts';
 import { isDropAcknowledged, newestLossOf } from './losses.ts';
 import { promotesItself } from './members.ts';
-import { isBesidePatroni, patroniNameOf } from './patroni-election.ts';
+import { isBesidePatroni, mayDropFailoverSlots, patroniNameOf } from './patroni-election.ts';
+import { isHarmless, onlyStalls, slotsOn } from './slot-outlook.ts';
 import { promotedIn } from './split.ts';
 import { everything, positionInFailover } from './standby-position.ts';
 import { isSyncStandby } from './sync.ts';
@@ -57,7 +58,10 @@ function withoutCopyHint(keys: ClusterKeys, repair: Hint): Advice {
   const silent = new Set([...unheard, ...order].filter(({ state }) => state !== 'running').map(({ name }) => name));
   if (silent.size === 0) return repair;
   const names = listed([...silent].sort().map(inProse));
-  return hint`If possible, first bring back ${names} as a standby, which may still have a copy. ${repair}`;
+  const unlessDropped = mayDropFailoverSlots(keys)
+    ? ' Patroni 5.0 drops it on a former primary if it has the failover option, so save that data directory first.'
+    : '';
+  return hint`If possible, first bring back ${names} as a standby, which may still have a copy.${unlessDropped} ${repair}`;
 }
 
 /** It has only the next step. The steps that give up the copy are in the runbook, so that nobody takes them while waiting. */
@@ -75,9 +79,17 @@ function nextStepTo(keys: ClusterKeys, holder: string): Advice {
   if (leader === null || member == null) return 'first restore the primary';
   const hasFollowed = member.timeline === keys.members.get(leader)?.value?.timeline;
   const hasCaughtUp = positionInFailover(keys, holder, member) === everything;
-  if (hasFollowed && hasCaughtUp) return handoverTo(keys, leader, holder);
+  if (hasFollowed && hasCaughtUp) return readyOthersFirst(keys, holder) ?? handoverTo(keys, leader, holder);
   const repoint = repointHint(keys, holder, member.extras?.upstream ?? null);
   return repoint === null ? `wait until ${inProse(holder)} streams and has caught up` : hint`first ${repoint}`;
+}
+
+/** The switchover must not save one slot at the cost of another. Null = it would harm none. */
+function readyOthersFirst(keys: ClusterKeys, holder: string): string | null {
+  const atRisk = slotsOn(keys, holder).filter((found) => !isHarmless(found) && !onlyStalls(found));
+  if (atRisk.length === 0) return null;
+  const names = listed(atRisk.map(({ slot }) => slot));
+  return `first make ${names} ready on ${inProse(holder)}, because a switchover now could lose changes there`;
 }
 
 /** In synchronous mode a switchover is limited to synchronous standbys. A failover also stops a running leader in order. */

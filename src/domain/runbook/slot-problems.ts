@@ -453,7 +453,7 @@ export const slotProblems = {
       ],
       slots: [
         'For slots without `failover`',
-        hint`${step.useNativeMethod()}, or set slots.<name>.failover to true for one of them`,
+        hint`${step.useNativeMethod()}, or add \`failover: true\` to the slot's declaration. Then stop its consumer for a moment, because a slot in use cannot get the option`,
       ],
       patroni: [
         "With Patroni's `manage_synchronized_standby_slots`",

@@ -6,7 +6,7 @@ import { afterLoss } from '../../../src/domain/runbook/after-loss.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { leadConfig } from '../../support/lead.ts';
 import { statusKey } from '../../support/situations.ts';
-import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
+import { aKey, aLogicalReport, aMember, sessionOf, someKeys } from '../../support/turns.ts';
 
 const lost = new Map([['orders', { from: 0x3000n, why: 'dropped', atWallMs: 0 }]]);
 const lastCopy: SlotVerdict = {
@@ -54,6 +54,14 @@ describe('a lost slot without a copy', () => {
     ],
   ])('is not to be recreated yet while %s', ([, keys, hint]) => {
     expect(hintIn(keys)).toMatch(hint);
+  });
+
+  test.for([
+    [4, false],
+    [5, true],
+  ] as const)('warns that Patroni %i drops the copy of a former primary: %s', ([newestPatroni, warns]) => {
+    const keys = keysWith({ alpha: {}, beta: { state: 'stopped' } }, { patroniCandidates: new Map(), newestPatroni });
+    expect(hintIn(keys)?.includes('save that data directory first')).toBe(warns);
   });
 
   test('includes one whose only copy is on a standby that has diverged', () => {
@@ -127,6 +135,13 @@ describe('a lost slot with a copy', () => {
     ],
   ])('gets no switchover while %s', ([, keys, step]) => {
     expect(hintIn(keys)?.toLowerCase()).toContain(`until then. ${step}`);
+  });
+
+  test('gets no switchover that would lose another slot', () => {
+    const status = statusKey({ lost, logical: new Map([['audit', aLogicalReport()]]) });
+    const hint = hintIn(keysWith({ alpha: {}, beta: aHolder() }, { status }));
+    expect(hint).toMatch(/first make audit ready on beta/i);
+    expect(hint).not.toContain('--candidate');
   });
 
   const managed = aHolder({ candidacy: { unfit: null } });
