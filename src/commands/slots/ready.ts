@@ -1,9 +1,12 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { whyNot } from '../../cluster/candidates.ts';
 import { timesIn } from '../../cluster/config.ts';
-import { verdictsOn } from '../../cluster/slot-table.ts';
+import { lagInElection, patroniRefuses } from '../../cluster/patroni-election.ts';
+import { slotsToKeep } from '../../cluster/slot-risk.ts';
+import { columnOf, verdictsOn } from '../../cluster/slot-table.ts';
 import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { hasReached } from '../../domain/lsn.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import { isUnready } from '../../domain/slot.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
@@ -19,15 +22,15 @@ const sameFailoverMs = 300_000;
 
 /** What a promotion of this member would mean for the slots. */
 export interface Readiness {
-  /** Followed slots that are not ready here. */
+  /** Followed slots that are not known to be ready here. */
   readonly missing: readonly string[];
-  /** A living standby with as much WAL on which more slots are ready; null = there is none. */
+  /** A standby with as much WAL that Patroni would promote, and on which more slots are ready; null = there is none. */
   readonly better: string | null;
 }
 
 /**
  * `slotkeeper ready`, for Patroni's `pre_promote`: ends with 1 while another standby would lose fewer slots, so that Patroni
- * gives it the leader key. That is limited to twice `loop_wait` in one failover: a cluster without a primary is worse.
+ * gives it the leader key. Refusals are limited to twice `loop_wait` in one failover: a cluster without a primary is worse.
  */
 export async function ready(options: AgentFileOptions, terminal: Terminal): Promise<ExitCode> {
   // After a takeover the hook may still be configured. slotkeeper's own election has already considered the slots.
@@ -49,37 +52,59 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
     if (better === null) {
       const isReported = keys.members.get(name)?.value?.extras != null;
       const noneMissing = isReported ? 'every slot is ready here' : 'no agent reports the slots here';
-      terminal.out(missing.length === 0 ? noneMissing : `not ready here or on any other standby: ${slots}`);
+      terminal.out(
+        missing.length === 0 ? noneMissing : `no better standby can take over; not known to be ready here: ${slots}`,
+      );
       return exitCodes.ok;
     }
     const { loopWait } = timesIn(keys);
     if (!(await mayRefuse(note, Date.now(), 2_000 * loopWait))) {
-      terminal.err(`slotkeeper: ${better} has more slots ready, but has not taken over; not ready here: ${slots}`);
+      terminal.err(
+        `slotkeeper: ${better} has more slots ready, but has not taken over; not known to be ready here: ${slots}`,
+      );
       return exitCodes.ok;
     }
-    terminal.err(`slotkeeper: not ready here: ${slots}; ${better} has more slots ready`);
+    terminal.err(`slotkeeper: not known to be ready here: ${slots}; ${better} has more slots ready`);
     return exitCodes.failure;
   });
 }
 
-/** If no agent reports any slots, the member counts as ready. */
+/**
+ * A refusal keeps this member out of Patroni's election for `ttl`, so the other standby needs evidence for each slot. A former primary
+ * has no verdicts until there is a new leader, and Patroni may have dropped its slots. It is therefore never the better one, and
+ * yields only to a standby that has every slot. A member without an agent counts as ready.
+ */
 export function readinessOf(keys: ClusterKeys, name: string): Readiness {
-  const { members } = keys;
-  const missingOn = (member: string): readonly string[] =>
+  const own = keys.members.get(name);
+  const unreadyOn = (member: string): readonly string[] =>
     verdictsOn(keys, member)
       .filter(isUnready)
       .map(({ slot }) => slot);
-  const missing = missingOn(name);
-  const position = members.get(name)?.value?.receiveLsn ?? null;
+  const unready = unreadyOn(name);
+  const wanted = [...new Set([...slotsToKeep(keys.status?.value), ...unready])];
+  const missingOn = (member: string): readonly string[] => {
+    const { verdictOn } = columnOf(keys, member);
+    const unproven = wanted.filter((slot) => verdictOn(slot, 'logical')?.verdict.kind !== 'ready');
+    return [...new Set([...unproven, ...unreadyOn(member)])].sort();
+  };
+  const missing = own?.session == null ? [] : missingOn(name);
+  const position = own?.value?.receiveLsn ?? null;
   // Without a position here, no other standby is known to have as much WAL.
-  if (position === null) return { missing, better: null };
-  const leader = leaderName(keys);
-  const better = [...members].find(([other, { session, value }]) => {
-    const isStandby = other !== name && other !== leader && session !== null && value?.role === 'replica';
-    const hasAll = hasReached(value?.receiveLsn, position);
-    return isStandby && hasAll && !value.tags.nofailover && missingOn(other).length < missing.length;
-  });
-  return { missing, better: better?.[0] ?? null };
+  if (position === null || missing.length === 0) return { missing, better: null };
+  const losesFewer = (other: string): boolean => missingOn(other).length < Math.max(unready.length, 1);
+  const better = [...keys.members.keys()].find(
+    (other) => other !== name && wouldTakeOver(keys, other, position) && losesFewer(other),
+  );
+  return { missing, better: better ?? null };
+}
+
+/** Whether Patroni would promote this standby, which must have the WAL up to `position`. */
+function wouldTakeOver(keys: ClusterKeys, name: string, position: Lsn): boolean {
+  const hasAll = hasReached(keys.members.get(name)?.value?.receiveLsn, position);
+  if (!hasAll || name === leaderName(keys)) return false;
+  const status = keys.status?.value;
+  const lacks = status == null ? null : lagInElection(keys, status, position);
+  return (whyNot(keys, name, { kind: 'election' }) ?? patroniRefuses(keys, name, lacks)) === null;
 }
 
 /**

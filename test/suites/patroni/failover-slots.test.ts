@@ -1,13 +1,17 @@
 // Patroni 5.0 drops a standby's slots that have `failover` but are not `synced`, whatever `ignore_slots` says.
 
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import process from 'node:process';
 import { describe, expect, test } from 'vitest';
 import type { Consumer } from '../../demo/consumer.ts';
 import type { Writer } from '../../demo/writer.ts';
 import { missingToManage } from '../../sandbox/binaries.ts';
-import type { SandboxMember } from '../../sandbox/cluster.ts';
+import { type SandboxMember, slotkeeperScript } from '../../sandbox/cluster.ts';
 import { findPostgres } from '../../sandbox/locate.ts';
 import { clusterForTest, type ClusterUnderTest, oneStandby, slotkeeper } from '../../support/cluster.ts';
 import { untilWhole } from '../../support/managed-cluster.ts';
+import { editFile } from '../../support/member-file.ts';
 import { waiting } from '../../support/next-primary.ts';
 import { ordersSlot, startConsumer, startWriter, untilMoreRows } from '../../support/orders.ts';
 import { readyMembers, startBeside } from '../../support/patroni/beside.ts';
@@ -18,19 +22,29 @@ const missing = missingToManage((await findPostgres(major)).binDir);
 if (missing.length > 0)
   console.warn(`NOT TESTED: failover slots (PG_BIN_DIR_${major} names no PostgreSQL with ${missing.join()})`);
 
-async function startCluster(failoverSlots: object): Promise<{ cluster: ClusterUnderTest; writer: Writer }> {
+async function startCluster(
+  failoverSlots: object,
+  hookOf?: (member: SandboxMember) => string,
+): Promise<{ cluster: ClusterUnderTest; writer: Writer }> {
   const dynamicConfig = {
     ttl: 20,
     loop_wait: 1,
     retry_timeout: 3,
     ignore_slots: [{ type: 'logical' }],
-    failover_slots: failoverSlots,
+    failover_slots: { template_databases: ['postgres'], ...failoverSlots },
     postgresql: { use_pg_rewind: true, parameters: { wal_level: 'logical' } },
   };
   const cluster = await clusterForTest({ ...forBothManagers(dynamicConfig, major), members: oneStandby });
+  if (hookOf !== undefined)
+    for (const member of cluster.members.values())
+      await editFile(member, ({ postgresql }) => (postgresql['pre_promote'] = hookOf(member)));
   await startManagers(cluster, ['patroni', 'patroni']);
   const writer = await startWriter(cluster, 'alpha');
   for (const member of cluster.members.values()) await startBeside(cluster.sandbox, member);
+  // No consumer reads yet, so a slot that is older than the template would not reach the standby.
+  const templates = () =>
+    cluster.member('beta').server.query('select 1 from pg_replication_slots where confirmed_flush_lsn is not null');
+  if (!('method' in failoverSlots)) await expect.poll(templates, waiting).toHaveLength(1);
   const declaration = JSON.stringify({ ...ordersSlot, failover: true });
   await editConfig(cluster.member('alpha'), `failover_slots.slots.orders=${declaration}`);
   await untilReadyOn(cluster.member('beta'));
@@ -95,5 +109,29 @@ describe.runIf(missing.length === 0)('a failover slot beside Patroni 5.0', { tim
     await untilPatroniHasLooked(cluster, alpha);
     expect(await marksOn(alpha)).toEqual([{ failover: true, synced: true }]);
     await expectEveryRow(writer, startConsumer(cluster), afterId);
+  });
+
+  test('survives a switchover, because the hook does not refuse it in favour of the former primary', async () => {
+    const signalOf = ({ server }: SandboxMember): string => join(server.home, 'promote-now');
+    const { cluster } = await startCluster({}, (member) => {
+      const ready = `"${process.execPath}" "${slotkeeperScript()}" ready "${member.agent.configFile}"`;
+      return `sh -c 'until test -e "${signalOf(member)}"; do sleep 0.1; done; ${ready}; test $? -ne 1'`;
+    });
+    const alpha = cluster.member('alpha');
+    const beta = cluster.member('beta');
+    await writeFile(signalOf(alpha), '');
+    // Only a restart could copy this one.
+    await alpha.server.query(`select pg_create_logical_replication_slot('prepared', 'pgoutput', false, true)`);
+    await expect.poll(() => slotkeeper(alpha, 'status').catch(String), waiting).toContain('you allow a restart');
+
+    const switched = switchOver(cluster);
+    const keyOfAlpha = () => cluster.consul.request('GET', '/v1/kv/service/test/slotkeeper/members/alpha?raw');
+    await expect
+      .poll(async () => JSON.parse(await keyOfAlpha()) as unknown, waiting)
+      .toMatchObject({ role: 'replica', state: 'running', receive_lsn: expect.any(Number) as unknown });
+    await expect.poll(() => marksOn(alpha), waiting).toEqual([]);
+    await writeFile(signalOf(beta), '');
+    await switched;
+    expect(await marksOn(beta)).toMatchObject([{ failover: true }]);
   });
 });

@@ -3,6 +3,8 @@ import { readinessOf } from '../../../src/commands/slots/ready.ts';
 import { type ClusterKeys, type Member, noKeys } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
+import { aConfig, reports, statusKey } from '../../support/situations.ts';
+import { aKey, aLogicalReport } from '../../support/turns.ts';
 
 const stamp = { createIndex: 1, modifyIndex: 2, problem: null };
 
@@ -62,4 +64,39 @@ test('a member whose position is unknown is not refused, since the other standby
 
 test('a member that no agent speaks of may lead', () => {
   expect(readinessOf(noKeys, 'a')).toEqual({ missing: [], better: null });
+});
+
+/** After a switchover from `former`, whose agent has no verdicts yet. */
+function afterSwitchover(members: Readonly<Record<string, Member>>): ClusterKeys {
+  const status = statusKey(
+    { logical: reports(['audit', aLogicalReport()], ['orders', aLogicalReport()]) },
+    { optime: 10n },
+  );
+  return { ...keysWith({ former: standby(10n, {}), ...members }), status };
+}
+
+test('a former primary without verdicts is not the better standby', () => {
+  const keys = afterSwitchover({ a: standby(10n, { audit: false, orders: true }) });
+  expect(readinessOf(keys, 'a')).toEqual({ missing: ['audit'], better: null });
+});
+
+test('it yields only to a standby that has every slot', () => {
+  const betterWith = (audit: boolean) =>
+    readinessOf(afterSwitchover({ a: standby(10n, { audit, orders: true }) }), 'former').better;
+  expect([betterWith(true), betterWith(false)]).toEqual(['a', null]);
+});
+
+test.for([
+  ['is synchronous', ['b'], ['a', 'b'], 'b'],
+  ['is not synchronous', [], ['a', 'b'], null],
+  ['has no running Patroni', ['b'], ['a'], null],
+] as const)('a standby is the better one only if Patroni would promote it: it %s', ([, standbys, patronis, better]) => {
+  const usual = aConfig();
+  const keys: ClusterKeys = {
+    ...keysWith({ a: standby(10n, { orders: false }), b: standby(10n, { orders: true }) }),
+    config: aKey({ ...usual, lead: { ...usual.lead, synchronousMode: true } }),
+    sync: aKey({ leader: 'a', standbys }),
+    patroniCandidates: new Map(patronis.map((name) => [name, null])),
+  };
+  expect(readinessOf(keys, 'a').better).toBe(better);
 });
