@@ -198,7 +198,7 @@ export async function runCommandLine(
     )
     .command(
       'ready [config]',
-      onlyIn(['beside'], "For Patroni's pre_promote: exit with status 1 while another standby would lose fewer slots"),
+      onlyIn(['beside'], "For Patroni's pre_promote: exit with status 1 while only another standby has every slot"),
       (y) =>
         configArgument(y).example(
           "pre_promote: sh -c 'slotkeeper ready; test $? -ne 1'",

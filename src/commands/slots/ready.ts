@@ -4,10 +4,9 @@ import { whyNot } from '../../cluster/candidates.ts';
 import { timesIn } from '../../cluster/config.ts';
 import { lagInElection, patroniRefuses } from '../../cluster/patroni-election.ts';
 import { slotsToKeep } from '../../cluster/slot-risk.ts';
-import { columnOf, verdictsOn } from '../../cluster/slot-table.ts';
-import { leaderName, type ClusterKeys } from '../../domain/cluster.ts';
-import { hasReached, type Lsn } from '../../domain/lsn.ts';
-import { isUnready } from '../../domain/slot.ts';
+import { columnOf } from '../../cluster/slot-table.ts';
+import { leaderName, type ClusterKeys, type Member } from '../../domain/cluster.ts';
+import { hasReached } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { withCluster } from '../cluster.ts';
@@ -24,13 +23,13 @@ const sameFailoverMs = 300_000;
 export interface Readiness {
   /** Followed slots that are not known to be ready here. */
   readonly missing: readonly string[];
-  /** A standby with as much WAL that Patroni would promote, and on which more slots are ready; null = there is none. */
+  /** A standby with as much WAL that Patroni would promote, and on which every slot is ready; null = there is none. */
   readonly better: string | null;
 }
 
 /**
- * `slotkeeper ready`, for Patroni's `pre_promote`: ends with 1 while another standby would lose fewer slots, so that Patroni
- * gives it the leader key. Refusals are limited to twice `loop_wait` in one failover: a cluster without a primary is worse.
+ * `slotkeeper ready`, for Patroni's `pre_promote`: ends with 1 while this standby lacks a slot and another has them all, so that
+ * Patroni gives that one the leader key. Refusals are limited to twice `loop_wait` in one failover: a cluster without a primary is worse.
  */
 export async function ready(options: AgentFileOptions, terminal: Terminal): Promise<ExitCode> {
   // After a takeover the hook may still be configured. slotkeeper's own election has already considered the slots.
@@ -70,38 +69,33 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
 }
 
 /**
- * A refusal keeps this member out of Patroni's election for `ttl`, so the other standby needs evidence for each slot. A former primary
- * has no verdicts until there is a new leader, and Patroni may have dropped its slots. It is therefore never the better one, and
- * yields only to a standby that has every slot. A member without an agent counts as ready.
+ * A refusal keeps this member out of Patroni's election for `ttl`. So the other standby must be shown to have every slot: one that is
+ * only better might defer to this member in turn. A former primary has no verdicts until there is a new leader, and Patroni may have
+ * dropped its slots. A member without an agent counts as ready.
  */
 export function readinessOf(keys: ClusterKeys, name: string): Readiness {
   const own = keys.members.get(name);
-  const unreadyOn = (member: string): readonly string[] =>
-    verdictsOn(keys, member)
-      .filter(isUnready)
-      .map(({ slot }) => slot);
-  const unready = unreadyOn(name);
-  const wanted = [...new Set([...slotsToKeep(keys.status?.value), ...unready])];
+  if (own?.session == null || own.value === null) return { missing: [], better: null };
+  const self = own.value;
   const missingOn = (member: string): readonly string[] => {
     const { verdictOn } = columnOf(keys, member);
-    const unproven = wanted.filter((slot) => verdictOn(slot, 'logical')?.verdict.kind !== 'ready');
-    return [...new Set([...unproven, ...unreadyOn(member)])].sort();
+    return slotsToKeep(keys.status?.value).filter((slot) => verdictOn(slot, 'logical')?.verdict.kind !== 'ready');
   };
-  const missing = own?.session == null ? [] : missingOn(name);
-  const position = own?.value?.receiveLsn ?? null;
-  // Without a position here, no other standby is known to have as much WAL.
-  if (position === null || missing.length === 0) return { missing, better: null };
-  const losesFewer = (other: string): boolean => missingOn(other).length < Math.max(unready.length, 1);
+  const missing = missingOn(name);
+  if (missing.length === 0) return { missing, better: null };
   const better = [...keys.members.keys()].find(
-    (other) => other !== name && wouldTakeOver(keys, other, position) && losesFewer(other),
+    (other) => missingOn(other).length === 0 && wouldTakeOver(keys, other, self),
   );
   return { missing, better: better ?? null };
 }
 
-/** Whether Patroni would promote this standby, which must have the WAL up to `position`. */
-function wouldTakeOver(keys: ClusterKeys, name: string, position: Lsn): boolean {
-  const hasAll = hasReached(keys.members.get(name)?.value?.receiveLsn, position);
-  if (!hasAll || name === leaderName(keys)) return false;
+/** Whether Patroni would promote this standby. It gives way to a member that has refused, if that has more WAL or is preferred. */
+function wouldTakeOver(keys: ClusterKeys, name: string, refusing: Member): boolean {
+  const other = keys.members.get(name)?.value;
+  const position = refusing.receiveLsn;
+  if (other == null || name === leaderName(keys) || position === null || !hasReached(other.receiveLsn, position))
+    return false;
+  if (other.site !== refusing.site || other.tags.failoverPriority < refusing.tags.failoverPriority) return false;
   const status = keys.status?.value;
   const lacks = status == null ? null : lagInElection(keys, status, position);
   return (whyNot(keys, name, { kind: 'election' }) ?? patroniRefuses(keys, name, lacks)) === null;

@@ -31,7 +31,9 @@ function keysWith(members: Readonly<Record<string, Member>>, away: readonly stri
   const all = Object.entries(members).map(
     ([name, value]) => [name, { ...stamp, session: away.includes(name) ? null : 's', value }] as const,
   );
-  return { ...noKeys, members: new Map(all) };
+  const slots = Object.values(members).flatMap((member) => [...member.slots.keys()]);
+  const logical = reports(...slots.map((slot) => [slot, aLogicalReport()] as const));
+  return { ...noKeys, members: new Map(all), status: statusKey({ logical }, { optime: 10n }) };
 }
 
 test('a member whose slots are ready may lead, whatever the others have', () => {
@@ -50,6 +52,7 @@ test.for<[string, Member, readonly string[]]>([
   ['is gone', standby(10n, { orders: true }), ['b']],
   ['never leads', standby(10n, { orders: true }, { tags: { ...noTags, nofailover: true } }), []],
   ['lacks the slot, too', standby(10n, { orders: false }), []],
+  ['is at another site', standby(10n, { orders: true }, { site: 'far' }), []],
   ['was the primary', standby(10n, { orders: true }, { role: 'primary' }), []],
 ])('but not to one that %s', ([, other, away]) => {
   const keys = keysWith({ a: standby(10n, { orders: false }), b: other }, away);
@@ -67,13 +70,8 @@ test('a member that no agent speaks of may lead', () => {
 });
 
 /** After a switchover from `former`, whose agent has no verdicts yet. */
-function afterSwitchover(members: Readonly<Record<string, Member>>): ClusterKeys {
-  const status = statusKey(
-    { logical: reports(['audit', aLogicalReport()], ['orders', aLogicalReport()]) },
-    { optime: 10n },
-  );
-  return { ...keysWith({ former: standby(10n, {}), ...members }), status };
-}
+const afterSwitchover = (members: Readonly<Record<string, Member>>) =>
+  keysWith({ former: standby(10n, {}), ...members });
 
 test('a former primary without verdicts is not the better standby', () => {
   const keys = afterSwitchover({ a: standby(10n, { audit: false, orders: true }) });
@@ -99,4 +97,17 @@ test.for([
     patroniCandidates: new Map(patronis.map((name) => [name, null])),
   };
   expect(readinessOf(keys, 'a').better).toBe(better);
+});
+
+test('nor is one with a lower failover_priority, which would wait for this member', () => {
+  const preferred = standby(10n, { orders: false }, { tags: { ...noTags, failoverPriority: 2 } });
+  expect(readinessOf(keysWith({ a: preferred, b: standby(10n, { orders: true }) }), 'a').better).toBeNull();
+});
+
+test('a standby does not defer to one that only lacks fewer slots, and may have refused already', () => {
+  const keys = keysWith({
+    a: standby(10n, { audit: false, orders: false }),
+    b: standby(10n, { audit: false, orders: true }),
+  });
+  expect(readinessOf(keys, 'a')).toEqual({ missing: ['audit', 'orders'], better: null });
 });
