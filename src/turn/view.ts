@@ -168,6 +168,8 @@ export interface SlotsBeforePromotion {
   readonly published: ReadonlyMap<string, Lsn>;
   /** How far this standby had received. */
   readonly reached: Lsn | null;
+  /** The published end of the leader's WAL when the leader was last this standby's upstream. */
+  readonly directOptime?: Lsn;
   /** Standby cluster: what is known of the remote primary, whose slots these are. */
   readonly remote?: RemoteReport;
 }

@@ -26,7 +26,7 @@ import { justCreatedAfter } from '../../slots/view/retirement.ts';
 import { skipAfterStart } from '../../slots/view/skipped-wal.ts';
 import { slotMemoriesAfter, unknownSlot } from '../../slots/view/slot-memory.ts';
 import { gateAfterChange, gateAfterLook } from '../../slots/view/standby-gate.ts';
-import { verdictsAfterLook } from '../../slots/view/standby-verdicts.ts';
+import { verdictsAfterLook, verdictsToRemember } from '../../slots/view/standby-verdicts.ts';
 import { followedTableSyncs, readyTableSyncs } from '../../slots/view/table-syncs.ts';
 import { isTemplateWanted } from '../../slots/view/templates.ts';
 import {
@@ -436,7 +436,7 @@ export function withStanding(view: View): View {
   const verdicts = tableSyncs.length === 0 ? view.verdicts : [...view.verdicts, ...tableSyncs];
   const asStandby = {
     timeline: look.timeline,
-    verdicts,
+    ...verdictsToRemember(view, look, verdicts),
     published,
     reached: furthestOf(look),
     ...(remote === null ? {} : { remote }),

@@ -1,7 +1,9 @@
 import { equal } from '../../base/equal.ts';
+import { currentStatus } from '../../cluster/members.ts';
+import { leaderName, noKeys } from '../../domain/cluster.ts';
 import type { ServerLook } from '../../domain/server.ts';
 import { isOnLastCopy, type SlotVerdict } from '../../domain/slot.ts';
-import { findSlot } from '../../turn/select.ts';
+import { findSlot, ownUpstream } from '../../turn/select.ts';
 import type { SlotsBeforePromotion, View } from '../../turn/view.ts';
 import { hasLostSnapshot, lossOf, missingSnapshot } from './decodable.ts';
 import { withEvidence, withoutPastObstacle } from './evidence.ts';
@@ -38,4 +40,30 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
     return withEvidence(found, view, look, { reads: found !== last, drills: isDrilled || found !== last });
   };
   return { ...remembered, verdicts: remembered.verdicts.map(checked) };
+}
+
+/**
+ * The verdicts for the record of a promotion. Patroni may point a standby to the winner of its election while a dead leader's key is
+ * still there, and promote it if the winner gives up. That link cannot be verified. But until the leader publishes more WAL, a copy
+ * that was ready under it stays so, as it would without a leader.
+ */
+export function verdictsToRemember(
+  view: View,
+  look: ServerLook,
+  verdicts: readonly SlotVerdict[],
+): Pick<SlotsBeforePromotion, 'verdicts' | 'directOptime'> {
+  const keys = view.consul.keys ?? noKeys;
+  const optime = currentStatus(keys)?.optime;
+  if (optime === undefined) return { verdicts };
+  if (ownUpstream(view) === leaderName(keys)) return { verdicts, directOptime: optime };
+  const before = view.memory.asStandby;
+  if (before?.directOptime !== optime || before.timeline !== look.timeline) return { verdicts };
+  const wereReady = new Map(
+    before.verdicts.filter(({ verdict }) => verdict.kind === 'ready').map((was) => [was.slot, was]),
+  );
+  const kept = verdicts.map((found) => {
+    const was = found.verdict.kind === 'ready' ? undefined : wereReady.get(found.slot);
+    return was === undefined ? found : withEvidence(was, view, look, { reads: true, drills: true });
+  });
+  return { verdicts: kept, directOptime: optime };
 }

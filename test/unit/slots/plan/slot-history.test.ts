@@ -82,6 +82,25 @@ describe('the record of a promotion', () => {
     expect(halfway.memory.asStandby).toEqual(asStandby);
   });
 
+  test('a copy stays ready for the record when its standby follows another one, until the leader publishes more WAL', () => {
+    const members = new Map(someKeys().members).set('gamma', aKey(aMember('gamma'), { session: sessionOf('gamma') }));
+    const ready = { slot: 'orders', type: 'logical', verdict: { kind: 'ready' }, position: 0x3000n } as const;
+    const usual = withKeys('beta', { members }, { config: aConfig() });
+    const { optime } = usual.consul.keys!.status!.value!;
+    const direct = after(usual, [{ kind: 'look', startedAtMs: nowMs + 5, look: aStandbyLook() }]);
+    expect(direct.memory.asStandby).toMatchObject({ verdicts: [ready], directOptime: optime });
+
+    const receiver = { ...aStandbyLook().receiver!, senderHost: 'gamma.test' };
+    const repointed = after(direct, [{ kind: 'look', startedAtMs: nowMs + 10, look: aStandbyLook({ receiver }) }]);
+    expect(repointed.verdicts).toMatchObject([{ verdict: { kind: 'not_ready' } }]);
+    expect(repointed.memory.asStandby?.verdicts).toMatchObject([ready]);
+
+    const keys = someKeys({ index: 120, members, status: statusKey({}, { optime: optime + 8n }) });
+    expect(after(repointed, [{ kind: 'keys', keys }]).memory.asStandby?.verdicts).toMatchObject([
+      { verdict: { kind: 'not_ready' } },
+    ]);
+  });
+
   test('a slot that was not proved usable may have lost everything from its position on', () => {
     const entry = lastOf(wantedSlotHistory(promoted({ kind: 'not_ready', reason: because('no snapshot') })));
     expect(entry?.gaps).toEqual([
