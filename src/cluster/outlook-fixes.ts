@@ -5,6 +5,7 @@ import { codeOf, commandOf, type Reason } from '../domain/reason.ts';
 import { type Entry, actionOf } from '../domain/runbook/entry.ts';
 import { leaderReasonEntries } from '../domain/runbook/leader-reasons.ts';
 import { problemEntries } from '../domain/runbook/problems.ts';
+import { readOrRestart } from '../domain/runbook/slot-problems.ts';
 import { slotReasonEntries, standbyReasonEntries } from '../domain/runbook/slot-reasons.ts';
 
 const entries: ReadonlyMap<string, Entry> = new Map(
@@ -18,13 +19,16 @@ const entries: ReadonlyMap<string, Entry> = new Map(
 export function slotFix(
   { slot, on, reason }: { readonly slot: string; readonly on: string; readonly reason: Reason | null },
   problems: readonly string[],
+  isDroppedByPatroni: boolean = false,
 ): Advice | null {
   if (reason === null) return null;
   const command = commandOf(reason);
   if (codeOf(reason) === 'name_taken_by_physical')
     return hint`if no server streams through it, ${step.dropOnStandby(on, slot)}`;
   if (command !== null) return step.declareSlot(command, true);
-  const fixes = [codeOf(reason) ?? '', ...problems].map((code) => entries.get(code)?.inShort ?? null);
+  const fixes = [codeOf(reason) ?? '', ...problems].map((code) =>
+    code === 'restart_never' ? readOrRestart(isDroppedByPatroni) : (entries.get(code)?.inShort ?? null),
+  );
   return fixes.find((fix) => fix !== null) ?? null;
 }
 

@@ -4,6 +4,11 @@ import { type Site, setParameter, rebuild, dropSlot } from '../hints/site.ts';
 import { step, example } from '../hints/steps.ts';
 import type { Entry } from './entry.ts';
 
+/** The short advice for a slot that waits for its consumer or a restart. */
+export function readOrRestart(isDroppedByPatroni: boolean): Advice {
+  return hint`let its consumer read a new change, or ${step.allowRestart(isDroppedByPatroni)}`;
+}
+
 const slotsSayReady = '`slotkeeper slots` shows the slot as `ready` on every standby.';
 const followPrimary =
   'give its consumer an address that follows the primary, such as that of `slotkeeper connect`; a JVM also needs `-Dsun.net.inetaddr.ttl=1`';
@@ -224,7 +229,7 @@ export const slotProblems = {
         (_, allow: Advice = example.allowRestart()) => allow,
       ],
     },
-    inShort: hint`let its consumer read a new change, or ${step.allowRestart(false)}`,
+    inShort: readOrRestart(false),
     over: slotsSayReady,
     details: [
       'If a restart is allowed, a copy that stays unusable is replaced by a file copy once its consumer has been idle for 10 seconds. That covers a copy that needs older WAL or catalog rows than the standby has, a slot that is older than the template, and a native synchronization without progress.',

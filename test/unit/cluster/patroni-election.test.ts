@@ -96,6 +96,13 @@ describe('the outlook beside Patroni', () => {
     expect(outlookOf({ ...keys, members, patroniCandidates, sync }).standbys[0]?.unfit?.code ?? null).toBe(code);
   });
 
+  test('advises a restart together with ignore_slots, unless that is set', () => {
+    const lacking = { slots: new Map(), extras: { ...aMember('beta').extras!, problems: ['restart_never'] } };
+    const said = (settings: object) => sayOutlook(outlookOf(beside(settings, 0n, lacking)));
+    expect(said({})).toContain("restart=allow --set 'ignore_slots+={type: logical}'`");
+    expect(said({ ignore_slots: [{ type: 'logical' }] })).toContain('restart=allow`');
+  });
+
   test("names Patroni's pause, and gives patronictl the name that it knows", () => {
     const keys = beside({ pause: true }, 0n, cutOff);
     const members = new Map([...keys.members].filter(([name]) => name !== 'alpha'));
