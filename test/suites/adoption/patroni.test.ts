@@ -117,9 +117,11 @@ describe('instead of Patroni, and back', () => {
     });
     expect(stage).toMatchObject({ ...nothingLost, restarts: { alpha: 0 } });
     for (const name of ['beta', 'gamma']) {
-      expect((await beside.get(name)!.logTail(1_000)).match(/PostgreSQL is restarted, which interrupts/g)).toHaveLength(
-        1,
-      );
+      const log = await beside.get(name)!.logTail(1_000);
+      const count = (pattern: RegExp): number => log.match(pattern)?.length ?? 0;
+      // An attempt ends before the stop if the standby has not yet replayed the new slot's position.
+      const unstopped = count(/No slot could be copied; orders could not be copied: its position is/g);
+      expect(count(/PostgreSQL is restarted, which interrupts/g) - unstopped).toBe(1);
       // If Patroni's loop finds the server stopped, Patroni restarts it too.
       expect([1, 2]).toContain(stage.restarts[name]);
     }
