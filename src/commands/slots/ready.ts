@@ -49,10 +49,10 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
     const note = join(postgresql.dataDir, noteName);
     const slots = missing.join(', ');
     if (better === null) {
-      const isReported = keys.members.get(name)?.value?.extras != null;
-      const noneMissing = isReported ? 'every slot is ready here' : 'no agent reports the slots here';
       terminal.out(
-        missing.length === 0 ? noneMissing : `no better standby can take over; not known to be ready here: ${slots}`,
+        missing.length === 0
+          ? (whyUnknown(keys, name) ?? 'every slot is ready here')
+          : `no better standby can take over; not known to be ready here: ${slots}`,
       );
       return exitCodes.ok;
     }
@@ -66,6 +66,13 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
     terminal.err(`slotkeeper: not known to be ready here: ${slots}; ${better} has more slots ready`);
     return exitCodes.failure;
   });
+}
+
+/** Why the keys do not tell whether the slots are ready on this member; null = they tell. */
+export function whyUnknown(keys: ClusterKeys, name: string): string | null {
+  const own = keys.members.get(name);
+  if (own?.session == null || own.value?.extras == null) return 'no agent reports the slots here';
+  return keys.status?.value?.extras == null ? "no agent has reported the primary's slots" : null;
 }
 
 /**

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { readinessOf } from '../../../src/commands/slots/ready.ts';
+import { readinessOf, whyUnknown } from '../../../src/commands/slots/ready.ts';
 import { type ClusterKeys, type Member, noKeys } from '../../../src/domain/cluster.ts';
 import { noTags } from '../../../src/domain/config.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { aConfig, reports, statusKey } from '../../support/situations.ts';
-import { aKey, aLogicalReport } from '../../support/turns.ts';
+import { aKey, aLogicalReport, aMember } from '../../support/turns.ts';
 
 const stamp = { createIndex: 1, modifyIndex: 2, problem: null };
 
@@ -67,6 +67,14 @@ test('a member whose position is unknown is not refused, since the other standby
 
 test('a member that no agent speaks of may lead', () => {
   expect(readinessOf(noKeys, 'a')).toEqual({ missing: [], better: null });
+});
+
+test('the slots are unknown without a live agent here, and without a status', () => {
+  const members = { a: standby(10n, { orders: true }, { extras: aMember('beta').extras }) };
+  expect(whyUnknown(keysWith(members), 'a')).toBeNull();
+  expect(whyUnknown(keysWith(members, ['a']), 'a')).toBe('no agent reports the slots here');
+  expect(whyUnknown(keysWith({ a: standby(10n, {}) }), 'a')).toBe('no agent reports the slots here');
+  expect(whyUnknown({ ...keysWith(members), status: null }, 'a')).toBe("no agent has reported the primary's slots");
 });
 
 /** After a switchover from `former`, whose agent has no verdicts yet. */
