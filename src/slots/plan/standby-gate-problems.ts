@@ -16,10 +16,8 @@ import { blockOnPrimary, type GateBlock, namesInList } from '../view/foreign-gat
 import { gateSettings, listedAsSynchronous, listedSlots } from '../view/standby-gate.ts';
 import { mayPublish } from './leader-key.ts';
 import { ongoingFailures } from './may-start.ts';
-import { enforcerOf, gateOverruledAtMs, wantedSlots } from './standby-gate.ts';
+import { enforcerOf, gateOverruledAtMs, type NamedSlot, wantedSlots } from './standby-gate.ts';
 import { followedOnPrimary } from './status.ts';
-
-type NamedSlot = readonly [string, GateSlotMemory];
 
 /** With an unlimited grace period: how long consumers wait for a standby before that is reported. */
 const timeoutMs = 10_000;

@@ -99,15 +99,15 @@ export function wantedSlots(view: View, look: ServerLook): readonly string[] {
   if (required === 0) return [];
   if (enforcerOf(look) === 'pg_failover_slots') return namesOf(listable);
   const synchronous = listedAsSynchronous(view);
-  const isSynchronous = ([, { member }]: Entry): boolean => synchronous.has(member ?? '');
+  const isSynchronous = ([, { member }]: NamedSlot): boolean => synchronous.has(member ?? '');
   const others = listable.filter((slot) => !isSynchronous(slot)).toSorted(byRank(look));
   const first = listable.filter(isSynchronous);
   return namesOf([...first, ...others.slice(0, Math.max(0, required - first.length))]);
 }
 
-type Entry = readonly [string, GateSlotMemory];
+export type NamedSlot = readonly [string, GateSlotMemory];
 
-function namesOf(slots: readonly Entry[]): readonly string[] {
+function namesOf(slots: readonly NamedSlot[]): readonly string[] {
   return slots.map(([name]) => name).sort();
 }
 
@@ -115,7 +115,7 @@ function namesOf(slots: readonly Entry[]): readonly string[] {
  * The order: slots in service, slots within the grace period, slots that are already listed, then the furthest position. Without
  * the third rule, a few bytes would change the list all the time.
  */
-function byRank(look: ServerLook): (a: Entry, b: Entry) => number {
+function byRank(look: ServerLook): (a: NamedSlot, b: NamedSlot) => number {
   const listed = listedSlots(look);
   const positionOf = (name: string): Lsn => findSlot(look, name)?.restartLsn ?? 0n;
   return ([nameA, a], [nameB, b]) =>
