@@ -118,7 +118,7 @@ function concernsOf(keys: ClusterKeys, name: string, { session, value, problem }
     ...concerns,
     ...streamConcerns(keys, name, value),
     ...problems.map((code) => reportedConcern(name, code)),
-    ...verdictConcerns(name, [...slots.values()], problems).map((concern) => withPause(keys, concern)),
+    ...verdictConcerns(keys, name, [...slots.values()], problems).map((concern) => withPause(keys, concern)),
   ];
 }
 
@@ -206,6 +206,7 @@ function ownStreamConcerns(keys: ClusterKeys, name: string, member: Member): rea
 
 /** The concern about a member's slots; none if all are ready. `problems`: the codes that its agent reports. */
 export function verdictConcerns(
+  keys: ClusterKeys | null,
   member: string,
   verdicts: readonly SlotVerdict[],
   problems: readonly string[],
@@ -220,7 +221,10 @@ export function verdictConcerns(
       subject: 'slots',
       state: checkStatusOf(verdicts) === 'critical' ? 'error' : 'warning',
       found: verdictsInWords(verdicts),
-      fix: unready.reduce<Advice | null>((fix, found) => fix ?? slotFix({ ...found, on: member }, problems), null),
+      fix: unready.reduce<Advice | null>(
+        (fix, found) => fix ?? slotFix(keys, { ...found, on: member }, problems),
+        null,
+      ),
       names: unready.map(({ slot }) => slot),
     },
   ];

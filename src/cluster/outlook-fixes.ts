@@ -1,3 +1,4 @@
+import type { ClusterKeys } from '../domain/cluster.ts';
 import type { Ha } from '../domain/config.ts';
 import { hint, type Advice } from '../domain/hints/hint.ts';
 import { step } from '../domain/hints/steps.ts';
@@ -7,6 +8,7 @@ import { leaderReasonEntries } from '../domain/runbook/leader-reasons.ts';
 import { problemEntries } from '../domain/runbook/problems.ts';
 import { readOrRestart } from '../domain/runbook/slot-problems.ts';
 import { slotReasonEntries, standbyReasonEntries } from '../domain/runbook/slot-reasons.ts';
+import { configIn } from './config.ts';
 
 const entries: ReadonlyMap<string, Entry> = new Map(
   Object.entries({ ...problemEntries, ...leaderReasonEntries, ...slotReasonEntries, ...standbyReasonEntries }),
@@ -17,15 +19,16 @@ const entries: ReadonlyMap<string, Entry> = new Map(
  * but time: a new slot gets there by itself.
  */
 export function slotFix(
+  keys: ClusterKeys | null,
   { slot, on, reason }: { readonly slot: string; readonly on: string; readonly reason: Reason | null },
   problems: readonly string[],
-  isDroppedByPatroni: boolean = false,
 ): Advice | null {
   if (reason === null) return null;
   const command = commandOf(reason);
   if (codeOf(reason) === 'name_taken_by_physical')
     return hint`if no server streams through it, ${step.dropOnStandby(on, slot)}`;
   if (command !== null) return step.declareSlot(command, true);
+  const isDroppedByPatroni = configIn(keys)?.patroni?.dropsCopies === true;
   const fixes = [codeOf(reason) ?? '', ...problems].map((code) =>
     code === 'restart_never' ? readOrRestart(isDroppedByPatroni) : (entries.get(code)?.inShort ?? null),
   );

@@ -5,7 +5,6 @@ import { minLsn } from '../domain/lsn.ts';
 import { codeOf, type Reason } from '../domain/reason.ts';
 import type { SlotVerdict } from '../domain/slot.ts';
 import type { TableSync } from '../domain/table-sync.ts';
-import { configIn } from './config.ts';
 import { furthestInKey } from './member-position.ts';
 import { currentStatus } from './members.ts';
 import { slotFix } from './outlook-fixes.ts';
@@ -73,9 +72,8 @@ export function slotsOn(keys: ClusterKeys, name: string): readonly SlotOutlook[]
     .map(([slot]) => outlookFor(slot, name, verdictOn(slot, 'logical'), repeats.get(slot) ?? null));
   const tableSyncs = runningTableSyncs(status).map(([slot, sync]) => tableSyncOutlook(slot, name, sync, member));
   const problems = member.extras?.problems ?? [];
-  const dropsCopies = configIn(keys)?.patroni?.dropsCopies === true;
   return [...unprotected, ...followed, ...tableSyncs]
-    .map((found) => (isHarmless(found) ? found : { ...found, fix: slotFix(found, problems, dropsCopies) }))
+    .map((found) => (isHarmless(found) ? found : { ...found, fix: slotFix(keys, found, problems) }))
     .sort((a, b) => (a.slot < b.slot ? -1 : 1));
 }
 

@@ -52,7 +52,7 @@ export function wantedCheck(view: View, problems: readonly Problem[]): CheckStat
   );
   const session = view.session.kind === 'held' ? [] : [`${name}: its agent has no Consul session: ${view.session.why}`];
   // While the keys show nothing wrong, this member may know better.
-  const ofSlots = health === 'ok' ? verdictConcerns(name, view.verdicts, []) : [];
+  const ofSlots = health === 'ok' ? verdictConcerns(view.consul.keys, name, view.verdicts, []) : [];
   const all = [...[...concerns, ...ofSlots].map(alertText), ...session, ...own].map((line) => printable(redact(line)));
   const lines = fitted(
     all.filter((line) => !headline.includes(`${line}.`)),

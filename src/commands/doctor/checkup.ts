@@ -171,7 +171,7 @@ export function localFindings({ view, plan }: Turn): readonly Finding[] {
     ...(look?.role === 'standby' && look.settings.conninfoHasPassword && modeOf(view) === 'observe'
       ? [passwordFinding(member)]
       : []),
-    ...(look === null ? [] : [slotFinding(member, verdicts, [...codes])]),
+    ...(look === null ? [] : [slotFinding(keys, member, verdicts, [...codes])]),
   ];
 }
 
@@ -331,8 +331,13 @@ function sessionFindings({ self, session }: View): readonly Finding[] {
   return [{ ...finding, state: 'ok', found: `TTL ${session.ttlSeconds} s, as requested`, fix: null }];
 }
 
-export function slotFinding(member: string, verdicts: readonly SlotVerdict[], problems: readonly string[]): Finding {
-  const [concern] = verdictConcerns(member, verdicts, problems);
+export function slotFinding(
+  keys: ClusterKeys | null,
+  member: string,
+  verdicts: readonly SlotVerdict[],
+  problems: readonly string[],
+): Finding {
+  const [concern] = verdictConcerns(keys, member, verdicts, problems);
   if (concern !== undefined) return findingOfConcern(concern);
   return {
     member,

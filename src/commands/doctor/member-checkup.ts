@@ -34,7 +34,7 @@ export function memberFindings(keys: ClusterKeys, name: string): readonly Findin
     serverVersionNum === null ? 'PostgreSQL of unknown version' : `PostgreSQL ${versionText(serverVersionNum)}`;
   const through = primarySlotName === null ? 'without a physical slot' : `through the slot ${primarySlotName}`;
   const streams = upstream !== null && replicationStateIn(keys, name) === 'streaming';
-  const slots = slotFinding(name, verdictsOn(keys, name), problems);
+  const slots = slotFinding(keys, name, verdictsOn(keys, name), problems);
   return [
     ok('agent', `slotkeeper ${agentVersion}`),
     ok('server', `${version}, ${member.role}, ${member.state}`),

@@ -5,6 +5,7 @@ import { assess } from '../../../src/cluster/assessment.ts';
 import { outlookOf } from '../../../src/cluster/outlook.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
+import { textOf } from '../../../src/domain/hints/hint.ts';
 import { withKeys } from '../../support/situations.ts';
 import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
 
@@ -101,6 +102,14 @@ describe('the outlook beside Patroni', () => {
     const said = (settings: object) => sayOutlook(outlookOf(beside(settings, 0n, lacking)));
     expect(said({})).toContain("restart=allow --set 'ignore_slots+={type: logical}'`");
     expect(said({ ignore_slots: [{ type: 'logical' }] })).toContain('restart=allow`');
+  });
+
+  test("gives the same advice in the concern about the member's slots", () => {
+    const verdict = { kind: 'not_ready', reason: { code: 'not_created' } } as const;
+    const slots = new Map([['orders', { slot: 'orders', type: 'logical', position: null, verdict } as const]]);
+    const keys = beside({}, 0n, { slots, extras: { ...aMember('beta').extras!, problems: ['restart_never'] } });
+    const concern = assess(keys).concerns.find(({ subject }) => subject === 'slots');
+    expect(textOf(concern?.fix ?? null)).toContain("restart=allow --set 'ignore_slots+={type: logical}'`");
   });
 
   test("names Patroni's pause, and gives patronictl the name that it knows", () => {
