@@ -144,6 +144,25 @@ describe('a lost slot with a copy', () => {
     expect(hint).not.toContain('--candidate');
   });
 
+  test.for<SlotVerdict['verdict']>([
+    { kind: 'ready' },
+    {
+      kind: 'not_ready',
+      reason: { code: 'gate_awaits_primary', setting: 'synchronized_standby_slots', slots: ['alpha'] },
+    },
+  ])('gets the switchover if the other slot would lose nothing: $kind', (verdict) => {
+    const status = statusKey({ lost, logical: new Map([['audit', aLogicalReport()]]) });
+    const audit: SlotVerdict = { slot: 'audit', type: 'logical', position: 0x3000n, verdict };
+    const beta = {
+      ...aHolder(),
+      slots: new Map([
+        ['orders', lastCopy],
+        ['audit', audit],
+      ]),
+    };
+    expect(hintIn(keysWith({ alpha: {}, beta }, { status }))).toContain('--candidate beta');
+  });
+
   const managed = aHolder({ candidacy: { unfit: null } });
   const besidePatroni = { patroniCandidates: new Map([['beta', null]]) };
   const withSynchronous = (standby: string): Partial<ClusterKeys> => ({
