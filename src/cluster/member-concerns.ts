@@ -55,7 +55,7 @@ function agentlessConcerns(keys: ClusterKeys): readonly Concern[] {
     ...missingMembersIn(keys).map(({ name }) => name),
   ]);
   return [...(keys.patroniCandidates ?? [])]
-    .filter(([name, connUrl]) => !known.has(name) && !known.has(connUrl ?? name))
+    .filter(([name, { connUrl }]) => !known.has(name) && !known.has(connUrl ?? name))
     .map(([member]) => ({
       member,
       subject: 'agent',

@@ -8,7 +8,7 @@ import { leaderReasonEntries } from '../domain/runbook/leader-reasons.ts';
 import { problemEntries } from '../domain/runbook/problems.ts';
 import { readOrRestart } from '../domain/runbook/slot-problems.ts';
 import { slotReasonEntries, standbyReasonEntries } from '../domain/runbook/slot-reasons.ts';
-import { configIn } from './config.ts';
+import { patroniDropsCopies } from './patroni-election.ts';
 
 const entries: ReadonlyMap<string, Entry> = new Map(
   Object.entries({ ...problemEntries, ...leaderReasonEntries, ...slotReasonEntries, ...standbyReasonEntries }),
@@ -28,9 +28,8 @@ export function slotFix(
   if (codeOf(reason) === 'name_taken_by_physical')
     return hint`if no server streams through it, ${step.dropOnStandby(on, slot)}`;
   if (command !== null) return step.declareSlot(command, true);
-  const isDroppedByPatroni = configIn(keys)?.patroni?.dropsCopies === true;
   const fixes = [codeOf(reason) ?? '', ...problems].map((code) =>
-    code === 'restart_never' ? readOrRestart(isDroppedByPatroni) : (entries.get(code)?.inShort ?? null),
+    code === 'restart_never' ? readOrRestart(patroniDropsCopies(keys)) : (entries.get(code)?.inShort ?? null),
   );
   return fixes.find((fix) => fix !== null) ?? null;
 }

@@ -1,4 +1,5 @@
 import { type ClusterKeys, leaderName, type Status } from '../domain/cluster.ts';
+import { coversLogical } from '../domain/config.ts';
 import { lagBehind } from '../domain/lag.ts';
 import { type Lsn, maxLsn } from '../domain/lsn.ts';
 import type { Reason } from '../domain/reason.ts';
@@ -13,6 +14,13 @@ export function isBesidePatroni({ patroniCandidates }: ClusterKeys): boolean {
 /** From version 5.0 on, Patroni drops a standby's slot that has `failover` but is not `synced`, whatever `ignore_slots` says. */
 export function mayDropFailoverSlots(keys: ClusterKeys): boolean {
   return isBesidePatroni(keys) && (keys.newestPatroni ?? Infinity) >= 5;
+}
+
+/** Whether Patroni drops the copies that it does not know. An agent's configuration says so; a command's is as it was written. */
+export function patroniDropsCopies(keys: ClusterKeys | null): boolean {
+  const config = configIn(keys);
+  if (keys === null || config === null) return false;
+  return config.patroni?.dropsCopies ?? (isBesidePatroni(keys) && !config.ignoreSlots.some(coversLogical));
 }
 
 /** The lag of a standby at this position, as the cluster's manager judges it. Patroni counts skipped WAL. */
@@ -73,5 +81,5 @@ export function lacksPatroniVotes(keys: ClusterKeys, name: string): Reason | nul
 export function patroniNameOf({ members, patroniCandidates }: ClusterKeys, name: string): string {
   const connUrl = members.get(name)?.value?.connUrl ?? null;
   if (connUrl === null || patroniCandidates?.has(name) === true) return name;
-  return [...(patroniCandidates ?? [])].find(([, url]) => url === connUrl)?.[0] ?? name;
+  return [...(patroniCandidates ?? [])].find(([, patroni]) => patroni.connUrl === connUrl)?.[0] ?? name;
 }

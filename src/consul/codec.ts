@@ -17,6 +17,7 @@ import { decodeHistory, decodeSlotHistory } from './codec/history.ts';
 import { decodeFailover, decodeFailsafe, decodeSync, decodeTerms } from './codec/lead.ts';
 import { decodeLease } from './codec/lease-key.ts';
 import { decodeMember, decodeNewerMember } from './codec/member.ts';
+import { patronisIn, positionsInPatroni } from './codec/patroni.ts';
 import { decodeUpgradeProgress } from './codec/progress-fields.ts';
 import { type Complain, describe, readWith } from './codec/reading.ts';
 import { decodeLeaderHistory, decodeRoster } from './codec/records.ts';
@@ -66,9 +67,11 @@ export function decodeKeys(
   const ofPatroni = `${names.prefix}initialize`;
   const patroniIdentifier =
     ofPatroni === names.initialize ? null : read.entries.find(({ key }) => key === ofPatroni)?.value;
+  const patroniPositions = positionsInPatroni(names, read, keys.status);
   const optional = {
     ...(patroniIdentifier == null ? {} : { patroniIdentifier }),
     ...(names.patroniMembersPrefix === undefined ? {} : patronisIn(names.patroniMembersPrefix, read)),
+    ...(patroniPositions.size === 0 ? {} : { patroniPositions }),
     ...(namesakes.length === 0 ? {} : { namesakes }),
     ...(nearMisses.size === 0 ? {} : { nearMisses }),
   };
@@ -95,26 +98,11 @@ function namesakesIn({ namesakesPrefix: prefix }: ScopeKeys, { entries }: Prefix
   });
 }
 
-/** Patroni rewrites its member keys all the time, so they are no parts: only a change of this result is news. */
-function patronisIn(prefix: string, { entries }: PrefixRead): Pick<ClusterKeys, 'patroniCandidates' | 'newestPatroni'> {
-  const patroniCandidates = new Map<string, string | null>();
-  const majors: number[] = [];
-  for (const { key, value, session } of entries) {
-    if (!key.startsWith(prefix) || session === null) continue;
-    const member = decodeMember(value ?? '', () => undefined);
-    if (member?.extras !== null) continue;
-    majors.push(Number.parseInt(member.version ?? '', 10));
-    if (!member.tags.nofailover && member.tags.failoverPriority > 0)
-      patroniCandidates.set(key.slice(prefix.length), member.connUrl);
-  }
-  const isKnown = majors.length > 0 && majors.every(Number.isInteger);
-  return isKnown ? { patroniCandidates, newestPatroni: Math.max(...majors) } : { patroniCandidates };
-}
-
 /** Whether the second, decoded with the first as its `previous`, has the same content; a different index alone does not matter. */
 export function sameContent(before: Decoded, after: Decoded): boolean {
   if (before.parts.size !== after.parts.size) return false;
   if (!equal(before.keys.patroniCandidates, after.keys.patroniCandidates)) return false;
+  if (!equal(before.keys.patroniPositions, after.keys.patroniPositions)) return false;
   if (before.keys.newestPatroni !== after.keys.newestPatroni) return false;
   if (before.keys.patroniIdentifier !== after.keys.patroniIdentifier) return false;
   if (!equal(before.keys.nearMisses, after.keys.nearMisses)) return false;

@@ -151,6 +151,8 @@ export interface GateReport {
   readonly leftOut: ReadonlyMap<string, string>;
 }
 
+export type PatroniCandidate = Pick<Member, 'connUrl' | 'site' | 'tags'>;
+
 /** The key `status`: Patroni's fields, and `extras` if the leader's agent is slotkeeper. */
 export interface Status {
   readonly optime: Lsn;
@@ -342,8 +344,10 @@ export interface ClusterKeys {
   readonly configStatus: Key<ConfigStatus> | null;
   readonly leader: Key<string> | null;
   readonly members: ReadonlyMap<string, Key<Member>>;
-  /** Beside Patroni: the members that it may promote, with their connection URLs. Absent = these keys are not beside Patroni. */
-  readonly patroniCandidates?: ReadonlyMap<string, string | null>;
+  /** Beside Patroni: the members that it may promote, as its own keys describe them. Absent = these keys are not beside Patroni. */
+  readonly patroniCandidates?: ReadonlyMap<string, PatroniCandidate>;
+  /** Beside Patroni: how far it has seen consumers get on the primary, if that is past `status`. It advances copies that far. */
+  readonly patroniPositions?: ReadonlyMap<string, Lsn>;
   /** Beside Patroni: the latest major version among the running ones. Absent = unknown. */
   readonly newestPatroni?: number;
   /** Beside Patroni: its key `initialize`. Absent = it has none. */

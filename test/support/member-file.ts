@@ -6,6 +6,7 @@ import type { SandboxMember } from '../sandbox/cluster.ts';
 /** A member's configuration file, as far as tests change it. */
 export interface MemberFile {
   ha?: string;
+  tags?: Record<string, unknown>;
   readonly consul: Record<string, unknown>;
   readonly restapi: Record<string, unknown>;
   readonly postgresql: Record<string, unknown> & { readonly authentication: Record<string, unknown> };

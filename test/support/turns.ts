@@ -8,6 +8,7 @@ import {
   type Member,
   noKeys,
   type Status,
+  type PatroniCandidate,
 } from '../../src/domain/cluster.ts';
 import { noTags } from '../../src/domain/config.ts';
 import { defaultConfig } from '../../src/domain/default-config.ts';
@@ -238,6 +239,11 @@ export function aStatus(over: Partial<Status> = {}): Status {
     },
     ...over,
   };
+}
+
+/** The members that Patroni may promote, all alike. */
+export function patronis(...names: readonly string[]): Map<string, PatroniCandidate> {
+  return new Map(names.map((name) => [name, { connUrl: null, site: null, tags: noTags }]));
 }
 
 /** The member key of `name`: `alpha` is a primary, everybody else a replica that streams from `alpha`. */

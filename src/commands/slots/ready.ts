@@ -1,11 +1,11 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { whyNot } from '../../cluster/candidates.ts';
-import { timesIn } from '../../cluster/config.ts';
-import { lagInElection, patroniRefuses } from '../../cluster/patroni-election.ts';
+import { isPausedIn, timesIn } from '../../cluster/config.ts';
+import { lagInElection, patroniNameOf, patroniRefuses } from '../../cluster/patroni-election.ts';
 import { slotsToKeep } from '../../cluster/slot-risk.ts';
 import { columnOf } from '../../cluster/slot-table.ts';
-import { leaderName, type ClusterKeys, type Member } from '../../domain/cluster.ts';
+import { leaderName, type ClusterKeys, type Member, type PatroniCandidate } from '../../domain/cluster.ts';
 import { hasReached } from '../../domain/lsn.ts';
 import { storedFiles } from '../../domain/stored-files.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
@@ -51,7 +51,7 @@ async function checkReadiness(options: AgentFileOptions, terminal: Terminal): Pr
     if (better === null) {
       terminal.out(
         missing.length === 0
-          ? (whyUnknown(keys, name) ?? 'every slot is ready here')
+          ? (whyUnknown(keys, name) ?? 'every protected slot is ready here')
           : `no better standby can take over; not known to be ready here: ${slots}`,
       );
       return exitCodes.ok;
@@ -84,25 +84,45 @@ export function readinessOf(keys: ClusterKeys, name: string): Readiness {
   const own = keys.members.get(name);
   if (own?.session == null || own.value === null) return { missing: [], better: null };
   const self = own.value;
-  const missingOn = (member: string): readonly string[] => {
-    const { verdictOn } = columnOf(keys, member);
-    return slotsToKeep(keys.status?.value).filter((slot) => verdictOn(slot, 'logical')?.verdict.kind !== 'ready');
-  };
-  const missing = missingOn(name);
-  if (missing.length === 0) return { missing, better: null };
-  const better = [...keys.members.keys()].find(
-    (other) => missingOn(other).length === 0 && wouldTakeOver(keys, other, self),
-  );
+  const missing = missingOn(keys, name);
+  // A paused Patroni elects nobody else.
+  if (missing.length === 0 || isPausedIn(keys)) return { missing, better: null };
+  const complete = [...keys.members.keys()].filter((member) => missingOn(keys, member).length === 0);
+  const better = complete.find((other) => wouldTakeOver(keys, other, self) && !mayGiveWay(keys, other, complete));
   return { missing, better: better ?? null };
 }
 
-/** Whether Patroni would promote this standby. It gives way to a member that has refused, if that has more WAL or is preferred. */
+function missingOn(keys: ClusterKeys, member: string): readonly string[] {
+  const { verdictOn } = columnOf(keys, member);
+  return slotsToKeep(keys.status?.value).filter((slot) => verdictOn(slot, 'logical')?.verdict.kind !== 'ready');
+}
+
+/**
+ * Whether Patroni may prefer a member that lacks a slot to this standby, by priority or by site. The standby would then wait for the
+ * member that has refused, or leave the promotion to a worse one. `complete`: the members that have every slot.
+ */
+function mayGiveWay(keys: ClusterKeys, name: string, complete: readonly string[]): boolean {
+  const candidates = candidatesIn(keys);
+  const own = candidates.get(patroniNameOf(keys, name));
+  const harmless = new Set(complete.map((member) => patroniNameOf(keys, member)));
+  return [...candidates]
+    .filter(([other]) => !harmless.has(other))
+    .some(([, { site, tags }]) => site !== own?.site || tags.failoverPriority > own.tags.failoverPriority);
+}
+
+/** Patroni's own keys come first, because an agent may have another file, or may not have reloaded it. */
+function candidatesIn({ patroniCandidates, members }: ClusterKeys): ReadonlyMap<string, PatroniCandidate> {
+  return (
+    patroniCandidates ?? new Map([...members].flatMap(([name, { value }]) => (value === null ? [] : [[name, value]])))
+  );
+}
+
+/** Whether Patroni would promote this standby. It gives way to a member that has refused, if that has more WAL. */
 function wouldTakeOver(keys: ClusterKeys, name: string, refusing: Member): boolean {
   const other = keys.members.get(name)?.value;
   const position = refusing.receiveLsn;
   if (other == null || name === leaderName(keys) || position === null || !hasReached(other.receiveLsn, position))
     return false;
-  if (other.site !== refusing.site || other.tags.failoverPriority < refusing.tags.failoverPriority) return false;
   const status = keys.status?.value;
   const lacks = status == null ? null : lagInElection(keys, status, position);
   return (whyNot(keys, name, { kind: 'election' }) ?? patroniRefuses(keys, name, lacks)) === null;

@@ -27,9 +27,14 @@ export function consumedTo(
 }
 
 function isProved(view: View, look: ServerLook, slot: LogicalSlot, position: Lsn, published: Lsn): boolean {
-  if (position > published) return wasReadOnPrimary(view, slot, position);
+  if (position > published && !hasPatroniSeen(view, slot.name, position)) return wasReadOnPrimary(view, slot, position);
   // WAL that is not replayed yet may turn out to be of another timeline than the one that the consumer read.
   return hasReplayedTo(look, position) && look.timeline === currentStatus(view.consul.keys)?.extras?.timeline;
+}
+
+/** Whether Patroni has seen the consumer get that far on the primary. */
+export function hasPatroniSeen({ consul }: View, slot: string, position: Lsn): boolean {
+  return hasReached(consul.keys?.patroniPositions?.get(slot), position);
 }
 
 /** Whether the consumer read this very slot that far while this server was the primary, in WAL that the cluster has kept. */

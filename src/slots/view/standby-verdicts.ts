@@ -1,10 +1,12 @@
 import { equal } from '../../base/equal.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { leaderName, noKeys } from '../../domain/cluster.ts';
+import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { isOnLastCopy, type SlotVerdict } from '../../domain/slot.ts';
+import { isOnLastCopy, type LogicalSlot, type SlotVerdict } from '../../domain/slot.ts';
 import { findSlot, ownUpstream } from '../../turn/select.ts';
 import type { SlotsBeforePromotion, View } from '../../turn/view.ts';
+import { hasPatroniSeen } from './consumed.ts';
 import { hasLostSnapshot, lossOf, missingSnapshot } from './decodable.ts';
 import { withEvidence, withoutPastObstacle } from './evidence.ts';
 import { isOtherIdentity } from './first-positions.ts';
@@ -12,8 +14,8 @@ import { refutationOf } from './last-copy.ts';
 
 /**
  * A standby's remembered verdicts after another look. Without a leader they cannot be renewed, and `ready` or `last_copy` holds
- * only for the copy that it was given for: that copy may have been dropped or invalidated, have lost a file or failed a drill, or
- * have gone with the data. File permissions, the limit on its WAL and the standby list can change either way.
+ * only for the copy that it was given for: that copy may have been dropped or invalidated, have lost a file or failed a drill,
+ * have been advanced, or have gone with the data. File permissions, the limit on its WAL and the standby list can change either way.
  */
 export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforePromotion | null {
   const { asStandby: remembered } = view.memory;
@@ -37,9 +39,32 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
       return { ...found, verdict: { kind: 'not_ready', reason: { code: 'protection_not_confirmed' } } };
     const refutation = isOnLastCopy(found) ? refutationOf(view, look, copy) : null;
     if (refutation !== null) return { ...found, verdict: { kind: 'lost', reason: refutation } };
-    return withEvidence(found, view, look, { reads: found !== last, drills: isDrilled || found !== last });
+    const moved = afterAdvance(view, look, found, copy, remembered.published.get(found.slot));
+    return withEvidence(moved, view, look, { reads: found !== last, drills: isDrilled || found !== last });
   };
   return { ...remembered, verdicts: remembered.verdicts.map(checked) };
+}
+
+/**
+ * The verdict on a ready copy that has moved past the published position. That skips changes, unless it has followed the consumer:
+ * by PostgreSQL's synchronization, by Patroni's advance, or because the consumer reads it here.
+ */
+function afterAdvance(
+  view: View,
+  look: ServerLook,
+  found: SlotVerdict,
+  copy: LogicalSlot,
+  confirmed: Lsn | undefined,
+): SlotVerdict {
+  const position = copy.confirmedFlushLsn;
+  if (found.verdict.kind !== 'ready' || position === null || confirmed === undefined) return found;
+  const proved = [confirmed, found.position, view.memory.slots.get(copy.name)?.consumedTo];
+  if (proved.some((each) => hasReached(each, position))) return found;
+  const isRead = [look, view.local.look].some((each) =>
+    each?.replication.some(({ slotName }) => slotName === copy.name),
+  );
+  if (copy.synced || isRead || hasPatroniSeen(view, copy.name, position)) return { ...found, position };
+  return { ...found, position, verdict: { kind: 'ahead', reason: { code: 'ahead', isRead, position, confirmed } } };
 }
 
 /**

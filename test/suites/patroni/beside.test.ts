@@ -82,7 +82,7 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
   test('slotkeeper ready finds the copy on a standby, and permits its promotion', async () => {
     const [standby] = membersExcept(cluster(), await untilWhole(cluster()));
     const ask = () => slotkeeper(memberOf(standby!), 'ready', '--ha', 'observe');
-    await expect.poll(ask, { timeout: 60_000, interval: 1_000 }).toContain('every slot is ready here');
+    await expect.poll(ask, { timeout: 60_000, interval: 1_000 }).toContain('every protected slot is ready here');
   });
 
   test("doctor finds Patroni's hook with a file of the agent's own, and warns if the hook is missing", async () => {

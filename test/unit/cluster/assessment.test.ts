@@ -39,6 +39,7 @@ import {
   aView,
   nowMs,
   nowWallMs,
+  patronis,
   sessionOf,
   someKeys,
 } from '../../support/turns.ts';
@@ -385,7 +386,7 @@ describe('ha: observe with the primary dead', () => {
 
   test('beside Patroni, advises only patronictl, and no start of an agent that runs', () => {
     const members = { alpha: aMember('alpha', { state: 'stopped' }), beta: published('beta') };
-    const { outlook, concerns } = assess({ ...keysOf(members), patroniCandidates: new Map([['beta', null]]) });
+    const { outlook, concerns } = assess({ ...keysOf(members), patroniCandidates: patronis('beta') });
     const hint =
       'Patroni promotes once the primary has stopped; if it does not, run `patronictl failover --candidate beta`' +
       '. Risk: any commit that the new primary lacks is lost';

@@ -10,7 +10,7 @@ import { textOf, withFixAsText } from '../../../src/domain/hints/hint.ts';
 import type { Tenure } from '../../../src/domain/records.ts';
 import { aBid } from '../../support/lead.ts';
 import { aConfig, statusKey } from '../../support/situations.ts';
-import { aKey, aMember, because, sessionOf, someKeys } from '../../support/turns.ts';
+import { aKey, aMember, because, patronis, sessionOf, someKeys } from '../../support/turns.ts';
 
 function keysWith(members: Readonly<Record<string, Partial<Member>>>, over: Partial<ClusterKeys> = {}): ClusterKeys {
   const entries = Object.entries(members).map(
@@ -112,7 +112,7 @@ describe('a vacant leader key', () => {
   });
 
   test('is not called a lock beside Patroni, which has its own', () => {
-    const keys = keysWith({ beta: cutOff }, { ...vacant, patroniCandidates: new Map([['beta', null]]) });
+    const keys = keysWith({ beta: cutOff }, { ...vacant, patroniCandidates: patronis('beta') });
     expect(concernsOf(keys)).toMatchObject([{ found: 'no agent publishes the slots of a running primary' }]);
   });
 

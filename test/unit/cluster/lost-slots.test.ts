@@ -6,7 +6,7 @@ import { afterLoss } from '../../../src/domain/runbook/after-loss.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { leadConfig } from '../../support/lead.ts';
 import { statusKey } from '../../support/situations.ts';
-import { aKey, aLogicalReport, aMember, sessionOf, someKeys } from '../../support/turns.ts';
+import { aKey, aLogicalReport, aMember, patronis, sessionOf, someKeys } from '../../support/turns.ts';
 
 const lost = new Map([['orders', { from: 0x3000n, why: 'dropped', atWallMs: 0 }]]);
 const lastCopy: SlotVerdict = {
@@ -164,7 +164,7 @@ describe('a lost slot with a copy', () => {
   });
 
   const managed = aHolder({ candidacy: { unfit: null } });
-  const besidePatroni = { patroniCandidates: new Map([['beta', null]]) };
+  const besidePatroni = { patroniCandidates: patronis('beta') };
   const withSynchronous = (standby: string): Partial<ClusterKeys> => ({
     config: aKey(leadConfig({ synchronousMode: true })),
     sync: aKey({ leader: 'alpha', standbys: [standby] }),

@@ -3,11 +3,12 @@ import { sayOutlook } from '../../../src/agent/plan/outlook-words.ts';
 import { wantedCheck } from '../../../src/agent/plan/service-check.ts';
 import { assess } from '../../../src/cluster/assessment.ts';
 import { outlookOf } from '../../../src/cluster/outlook.ts';
+import { patroniDropsCopies } from '../../../src/cluster/patroni-election.ts';
 import { decodeDynamicConfig } from '../../../src/config/dynamic.ts';
 import type { ClusterKeys, Member } from '../../../src/domain/cluster.ts';
 import { textOf } from '../../../src/domain/hints/hint.ts';
 import { withKeys } from '../../support/situations.ts';
-import { aKey, aMember, sessionOf, someKeys } from '../../support/turns.ts';
+import { aKey, aMember, patronis, sessionOf, someKeys } from '../../support/turns.ts';
 
 const megabyte = 1n << 20n;
 
@@ -23,7 +24,7 @@ function beside(settings: object, ahead: bigint, standby: Partial<Member> = {}):
   return {
     ...keys,
     status: { ...keys.status!, value: { ...keys.status!.value!, optime } },
-    patroniCandidates: new Map([['beta', null]]),
+    patroniCandidates: patronis('beta'),
   };
 }
 
@@ -37,7 +38,7 @@ describe('the outlook beside Patroni', () => {
   });
 
   test('has no successor whose Patroni is not running', () => {
-    const { health, outlook } = assess({ ...beside({}, 0n), patroniCandidates: new Map([['alpha', null]]) });
+    const { health, outlook } = assess({ ...beside({}, 0n), patroniCandidates: patronis('alpha') });
     expect(health).toBe('critical');
     expect(sayOutlook(outlook)).toContain('beta cannot lead: its Patroni is not running');
   });
@@ -71,7 +72,7 @@ describe('the outlook beside Patroni', () => {
     });
     expect(outlookOf(listing()).standbys).toMatchObject([{ unfit: { code: 'not_synchronous' } }]);
     expect(outlookOf(listing('beta')).successor).toBe('beta');
-    const patroniCandidates = new Map([['second', aMember('beta').connUrl]]);
+    const patroniCandidates = new Map([['second', aMember('beta')]]);
     expect(outlookOf({ ...listing('second'), patroniCandidates }).successor).toBe('beta');
   });
 
@@ -88,11 +89,11 @@ describe('the outlook beside Patroni', () => {
     ['it has no agent', null, ['beta', 'gamma'], null],
     ['its server is stopped', { state: 'stopped' }, ['beta', 'gamma'], 'quorum_commit'],
     ['its Patroni is not running', {}, ['beta'], 'quorum_commit'],
-  ] as const)("counts the vote of another standby's Patroni: %s", ([, gamma, patronis, code]) => {
+  ] as const)("counts the vote of another standby's Patroni: %s", ([, gamma, running, code]) => {
     const keys = beside({ synchronous_mode: 'quorum' }, 0n);
     const members = new Map(keys.members);
     if (gamma !== null) members.set('gamma', aKey(aMember('gamma', gamma), { session: sessionOf('gamma') }));
-    const patroniCandidates = new Map(['alpha', ...patronis].map((name) => [name, null]));
+    const patroniCandidates = patronis('alpha', ...running);
     const sync = aKey({ leader: 'alpha', standbys: ['beta', 'gamma'], quorum: 1 });
     expect(outlookOf({ ...keys, members, patroniCandidates, sync }).standbys[0]?.unfit?.code ?? null).toBe(code);
   });
@@ -112,10 +113,19 @@ describe('the outlook beside Patroni', () => {
     expect(textOf(concern?.fix ?? null)).toContain("restart=allow --set 'ignore_slots+={type: logical}'`");
   });
 
+  test.for([
+    [{}, true],
+    [{ ignore_slots: [{ type: 'logical' }] }, false],
+  ] as const)('is the same for a command, which reads %j as it is written', ([settings, drops]) => {
+    const config = aKey(decodeDynamicConfig(JSON.stringify(settings)).config);
+    expect(patroniDropsCopies({ ...beside(settings, 0n), config })).toBe(drops);
+    expect(patroniDropsCopies(someKeys({ config }))).toBe(false);
+  });
+
   test("names Patroni's pause, and gives patronictl the name that it knows", () => {
     const keys = beside({ pause: true }, 0n, cutOff);
     const members = new Map([...keys.members].filter(([name]) => name !== 'alpha'));
-    const patroniCandidates = new Map([['second', aMember('beta').connUrl]]);
+    const patroniCandidates = new Map([['second', aMember('beta')]]);
     expect(sayOutlook(outlookOf({ ...keys, leader: null, members, patroniCandidates }))).toMatch(
       /Patroni may refuse beta \(.*paused.*--candidate second`/,
     );

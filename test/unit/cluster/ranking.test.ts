@@ -16,7 +16,16 @@ import { problemEntries } from '../../../src/domain/runbook/problems.ts';
 import type { Heard, StoppedData } from '../../../src/domain/server-evidence.ts';
 import type { Verdict } from '../../../src/domain/slot.ts';
 import { aBid, aTerm, leadConfig } from '../../support/lead.ts';
-import { aKey, aMember, aStandbyLook, aStatus, sessionOf, someKeys, systemIdentifier } from '../../support/turns.ts';
+import {
+  aKey,
+  aMember,
+  aStandbyLook,
+  aStatus,
+  patronis,
+  sessionOf,
+  someKeys,
+  systemIdentifier,
+} from '../../support/turns.ts';
 
 const end = 0x5000n;
 const verdicts = (verdict: Verdict): Member['slots'] =>
@@ -110,7 +119,7 @@ describe('a primary that is shown to run is kept', () => {
   });
 
   test('beside Patroni too', () => {
-    const keys = keysOf({ beta: hearing('primary') }, { patroniCandidates: new Map([['beta', null]]) });
+    const keys = keysOf({ beta: hearing('primary') }, { patroniCandidates: patronis('beta') });
     expect(sayOutlook(assess(keys).outlook)).not.toMatch(/no leader|patronictl/);
   });
 
@@ -242,7 +251,7 @@ describe('without a primary, the furthest data is named', () => {
 
   test('and beside Patroni, only a paused one leaves the start to an operator', () => {
     const members = { alpha: stopped({ end: end + 2_048n }), beta: standby() };
-    const patroniCandidates = new Map([['beta', null]]);
+    const patroniCandidates = patronis('beta');
     expect(firstSteps(keysOf(members, { patroniCandidates }))[0]).toBe('startPatroni alpha');
     const config = aKey(leadConfig({}, { pause: true }));
     expect(firstSteps(keysOf(members, { patroniCandidates, config }))[0]).toBe('startPrimary alpha');

@@ -4,7 +4,7 @@ import { type ClusterKeys, type Member, noKeys } from '../../../src/domain/clust
 import { noTags } from '../../../src/domain/config.ts';
 import type { SlotVerdict } from '../../../src/domain/slot.ts';
 import { aConfig, reports, statusKey } from '../../support/situations.ts';
-import { aKey, aLogicalReport, aMember } from '../../support/turns.ts';
+import { aKey, aLogicalReport, aMember, patronis } from '../../support/turns.ts';
 
 const stamp = { createIndex: 1, modifyIndex: 2, problem: null };
 
@@ -96,13 +96,13 @@ test.for([
   ['is synchronous', ['b'], ['a', 'b'], 'b'],
   ['is not synchronous', [], ['a', 'b'], null],
   ['has no running Patroni', ['b'], ['a'], null],
-] as const)('a standby is the better one only if Patroni would promote it: it %s', ([, standbys, patronis, better]) => {
+] as const)('a standby is the better one only if Patroni would promote it: it %s', ([, standbys, running, better]) => {
   const usual = aConfig();
   const keys: ClusterKeys = {
     ...keysWith({ a: standby(10n, { orders: false }), b: standby(10n, { orders: true }) }),
     config: aKey({ ...usual, lead: { ...usual.lead, synchronousMode: true } }),
     sync: aKey({ leader: 'a', standbys }),
-    patroniCandidates: new Map(patronis.map((name) => [name, null])),
+    patroniCandidates: patronis(...running),
   };
   expect(readinessOf(keys, 'a').better).toBe(better);
 });
@@ -110,6 +110,30 @@ test.for([
 test('nor is one with a lower failover_priority, which would wait for this member', () => {
   const preferred = standby(10n, { orders: false }, { tags: { ...noTags, failoverPriority: 2 } });
   expect(readinessOf(keysWith({ a: preferred, b: standby(10n, { orders: true }) }), 'a').better).toBeNull();
+});
+
+test('nothing is refused in a pause, in which Patroni elects nobody else', () => {
+  const keys = keysWith({ a: standby(10n, { orders: false }), b: standby(10n, { orders: true }) });
+  expect(readinessOf({ ...keys, config: aKey(aConfig({ pause: true })) }, 'a').better).toBeNull();
+});
+
+const preferred = { tags: { ...noTags, failoverPriority: 2 } };
+test.for([
+  ['a', preferred, null],
+  ['b', preferred, 'b'],
+  ['former', preferred, null],
+  ['former', { site: 'far' }, null],
+  ['former', {}, 'b'],
+  ['behind', { site: 'far' }, 'b'],
+] as const)("no member that lacks a slot may come first by Patroni's own keys: %s with %j", ([name, over, better]) => {
+  const keys = afterSwitchover({
+    a: standby(10n, { orders: false }),
+    b: standby(10n, { orders: true }),
+    behind: standby(9n, { orders: true }),
+  });
+  const alike = patronis(...keys.members.keys());
+  const patroniCandidates = alike.set(name, { ...alike.get(name)!, ...over });
+  expect(readinessOf({ ...keys, patroniCandidates }, 'a').better).toBe(better);
 });
 
 test('a standby does not defer to one that only lacks fewer slots, and may have refused already', () => {
