@@ -88,7 +88,7 @@ export function readinessOf(keys: ClusterKeys, name: string): Readiness {
   // A paused Patroni elects nobody else.
   if (missing.length === 0 || isPausedIn(keys)) return { missing, better: null };
   const complete = [...keys.members.keys()].filter((member) => missingOn(keys, member).length === 0);
-  const better = complete.find((other) => wouldTakeOver(keys, other, self) && !mayGiveWay(keys, other, complete));
+  const better = complete.find((other) => wouldTakeOver(keys, other, self) && !mayGiveWay(keys, other, name, complete));
   return { missing, better: better ?? null };
 }
 
@@ -98,16 +98,21 @@ function missingOn(keys: ClusterKeys, member: string): readonly string[] {
 }
 
 /**
- * Whether Patroni may prefer a member that lacks a slot to this standby, by priority or by site. The standby would then wait for the
+ * Whether Patroni may prefer a member that lacks a slot to this standby, by site or by priority. The standby would then wait for the
  * member that has refused, or leave the promotion to a worse one. `complete`: the members that have every slot.
  */
-function mayGiveWay(keys: ClusterKeys, name: string, complete: readonly string[]): boolean {
+function mayGiveWay(keys: ClusterKeys, name: string, refusing: string, complete: readonly string[]): boolean {
   const candidates = candidatesIn(keys);
   const own = candidates.get(patroniNameOf(keys, name));
+  // The refusing member's site may be the preferred one by now.
+  if (own === undefined || own.site !== candidates.get(patroniNameOf(keys, refusing))?.site) return true;
+  const isAtLeadersSite = own.site === keys.status?.value?.currentSite;
   const harmless = new Set(complete.map((member) => patroniNameOf(keys, member)));
   return [...candidates]
     .filter(([other]) => !harmless.has(other))
-    .some(([, { site, tags }]) => site !== own?.site || tags.failoverPriority > own.tags.failoverPriority);
+    .some(([, { site, tags }]) =>
+      site === own.site ? tags.failoverPriority > own.tags.failoverPriority : !isAtLeadersSite,
+    );
 }
 
 /** Patroni's own keys come first, because an agent may have another file, or may not have reloaded it. */

@@ -28,8 +28,8 @@ export function patronisIn(
 
 /**
  * The slots' positions in Patroni's `status` that are past those in the agent's. They count only if both describe the same primary:
- * Patroni wrote them during the agent's term, and has elected nobody since the agent last published. The winner of an election
- * publishes the positions of its own copies.
+ * Patroni wrote them during the agent's term, and before any later election. The winner of that publishes the positions of its own
+ * copies.
  */
 export function positionsInPatroni(
   names: ScopeKeys,
@@ -39,8 +39,10 @@ export function positionsInPatroni(
   if (names.patroniMembersPrefix === undefined || own?.value?.extras == null) return new Map();
   const find = (name: string): KvEntry | undefined => entries.find(({ key }) => key === names.prefix + name);
   const status = find('status');
-  const hasElected = (find('leader')?.modifyIndex ?? 0) > own.modifyIndex;
-  if (status === undefined || status.modifyIndex < own.value.extras.term || hasElected) return new Map();
+  const { term } = own.value.extras;
+  if (status === undefined || status.modifyIndex < term) return new Map();
+  const electedAt = find('leader')?.modifyIndex ?? 0;
+  if (electedAt > term && status.modifyIndex > electedAt) return new Map();
   const published = own.value.slots;
   const positions = decodeStatus(status.value ?? '', () => undefined)?.slots ?? [];
   return new Map([...positions].filter(([slot, position]) => position > (published.get(slot) ?? position)));

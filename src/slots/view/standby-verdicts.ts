@@ -1,12 +1,11 @@
 import { equal } from '../../base/equal.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import { leaderName, noKeys } from '../../domain/cluster.ts';
-import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { isOnLastCopy, type LogicalSlot, type SlotVerdict } from '../../domain/slot.ts';
+import { isOnLastCopy, type SlotVerdict } from '../../domain/slot.ts';
 import { findSlot, ownUpstream } from '../../turn/select.ts';
 import type { SlotsBeforePromotion, View } from '../../turn/view.ts';
-import { hasPatroniSeen } from './consumed.ts';
+import { afterAdvance, unlessOvertaken } from './advanced-copy.ts';
 import { hasLostSnapshot, lossOf, missingSnapshot } from './decodable.ts';
 import { withEvidence, withoutPastObstacle } from './evidence.ts';
 import { isOtherIdentity } from './first-positions.ts';
@@ -23,7 +22,7 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
   if (remembered === null) return null;
   const isDrilled = before?.role === 'standby' && !equal(before.drills, look.drills);
   const checked = (last: SlotVerdict): SlotVerdict => {
-    const found = withoutPastObstacle(last, look);
+    const found = withoutPastObstacle(unlessOvertaken(view, look, last), look);
     const isUsable = found.verdict.kind === 'ready' || isOnLastCopy(found);
     if (found.type !== 'logical' || !isUsable) return found;
     const was = before === null ? undefined : findSlot(before, found.slot);
@@ -39,32 +38,10 @@ export function verdictsAfterLook(view: View, look: ServerLook): SlotsBeforeProm
       return { ...found, verdict: { kind: 'not_ready', reason: { code: 'protection_not_confirmed' } } };
     const refutation = isOnLastCopy(found) ? refutationOf(view, look, copy) : null;
     if (refutation !== null) return { ...found, verdict: { kind: 'lost', reason: refutation } };
-    const moved = afterAdvance(view, look, found, copy, remembered.published.get(found.slot));
+    const moved = afterAdvance(view, look, found);
     return withEvidence(moved, view, look, { reads: found !== last, drills: isDrilled || found !== last });
   };
   return { ...remembered, verdicts: remembered.verdicts.map(checked) };
-}
-
-/**
- * The verdict on a ready copy that has moved past the published position. That skips changes, unless it has followed the consumer:
- * by PostgreSQL's synchronization, by Patroni's advance, or because the consumer reads it here.
- */
-function afterAdvance(
-  view: View,
-  look: ServerLook,
-  found: SlotVerdict,
-  copy: LogicalSlot,
-  confirmed: Lsn | undefined,
-): SlotVerdict {
-  const position = copy.confirmedFlushLsn;
-  if (found.verdict.kind !== 'ready' || position === null || confirmed === undefined) return found;
-  const proved = [confirmed, found.position, view.memory.slots.get(copy.name)?.consumedTo];
-  if (proved.some((each) => hasReached(each, position))) return found;
-  const isRead = [look, view.local.look].some((each) =>
-    each?.replication.some(({ slotName }) => slotName === copy.name),
-  );
-  if (copy.synced || isRead || hasPatroniSeen(view, copy.name, position)) return { ...found, position };
-  return { ...found, position, verdict: { kind: 'ahead', reason: { code: 'ahead', isRead, position, confirmed } } };
 }
 
 /**

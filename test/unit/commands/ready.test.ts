@@ -136,6 +136,22 @@ test.for([
   expect(readinessOf({ ...keys, patroniCandidates }, 'a').better).toBe(better);
 });
 
+test.for([
+  ['here', 'b'],
+  ['far', null],
+] as const)(
+  "a member at another site comes first only if the leader was not at the standby's: %s",
+  ([currentSite, better]) => {
+    const keys = keysWith({
+      a: standby(10n, { orders: false }, { site: 'here' }),
+      b: standby(10n, { orders: true }, { site: 'here' }),
+      c: standby(10n, { orders: false }, { site: 'far', ...preferred }),
+    });
+    const status = aKey({ ...keys.status!.value!, currentSite });
+    expect(readinessOf({ ...keys, status }, 'a').better).toBe(better);
+  },
+);
+
 test('a standby does not defer to one that only lacks fewer slots, and may have refused already', () => {
   const keys = keysWith({
     a: standby(10n, { audit: false, orders: false }),

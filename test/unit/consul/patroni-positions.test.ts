@@ -33,10 +33,15 @@ test("a position of Patroni's that is past the agent's is news", () => {
   expect(sameContent(before, { ...decoded({}), parts: before.parts })).toBe(false);
 });
 
+test('it still counts after an election, in which the winner advances its copy to it', () => {
+  expect(decoded({ electedAt: 25 }).keys.patroniPositions?.has('orders')).toBe(true);
+});
+
 test.for([
   ['is not further', { orders: published }],
   ["is from before the agent's term", { writtenAt: -1 }],
   ["may be that of an election's winner", { electedAt: 15 }],
+  ["may be the winner's, whose hook has rewritten the agent's status", { electedAt: 5 }],
 ] as const)('it does not count if it %s', ([, over]) => {
   expect(decoded(over).keys.patroniPositions).toBeUndefined();
 });
