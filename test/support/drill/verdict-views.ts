@@ -48,7 +48,7 @@ export async function expectFailureInEveryView(cluster: SandboxCluster, place: D
     shows(command('slots'), /orders .* beta .* not ready .* not usable, /),
     shows(command('status'), failure),
     shows(withFile('doctor'), failure),
-    shows(withFile('ready'), /^not ready here.*: orders$/m),
+    shows(withFile('ready'), /not known to be ready here: orders$/m),
   ]);
 
   await primary.query('create publication orders for table orders');
