@@ -236,7 +236,8 @@ export function createLocalServer(
       checkLog?.();
       const { row, seen } = await lookWithFiles(signal);
       systemIdentifier = row.systemIdentifier;
-      await fileCopy.sawServerRunning();
+      // A command cannot tell the remains of a copy from one that the agent is making.
+      if (report !== null) await fileCopy.sawServerRunning();
       checkOwner?.();
       keeper?.saw(row);
       advancer.saw(row);

@@ -269,6 +269,20 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     expect(copied).toMatchObject([{ name: 'a' }]);
   });
 
+  test('is not disturbed by a command that polls the server right before the stop', async () => {
+    const { place, prepare } = copyParts(settingsFor(standby));
+    const work = { ...(await prepare(request('a'))), pinned: new Map([['cluster_name', 'pinned']]) };
+    const command = localServer(standby, { slotNotes: null });
+    const confirmStop = async (): Promise<void> => {
+      await command.look(never).finally(() => command.close());
+      expect(await command.copyWasInterrupted()).toBe(true);
+    };
+    const { copied } = await runCopy({ ...place, confirmStop }, work, never);
+    expect(copied).toMatchObject([{ name: 'a' }]);
+    expect(await standby.query('show cluster_name')).toEqual([{ cluster_name: 'pinned' }]);
+    await clearStaging(place.directory);
+  });
+
   test('waits until this server has replayed what the slot is at', async () => {
     await standby.query('select pg_wal_replay_pause()');
     await lookUntil(server, (look) => look.replayPaused);
