@@ -138,12 +138,14 @@ function successorIn(keys: ClusterKeys, self: string, candidate: string | null):
 }
 
 /** Null = an earlier run has begun the shutdown. Throws if the server cannot be checked for another reason. */
-async function lookUnlessStopping({ work, ports, stop }: Host): Promise<ServerLook | null> {
+export async function lookUnlessStopping({ work, ports, stop }: Host): Promise<ServerLook | null> {
   const { directory } = work.place;
+  const wasRunning = (await postmasterPid(directory)) !== null;
   try {
     const look = await ports.server.look(stop);
-    if ((await postmasterPid(directory)) === null) throw new Error(`the server does not use ${directory.root}`);
-    return look;
+    if ((await postmasterPid(directory)) !== null) return look;
+    if (wasRunning) return null;
+    throw new Error(`the server does not use ${directory.root}`);
   } catch (error) {
     const isStopping = (await readLockFile(directory.root))?.status === 'stopping';
     if (isStopping || ((await postmasterPid(directory)) === null && error instanceof ServerError)) return null;

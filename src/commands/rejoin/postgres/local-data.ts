@@ -21,9 +21,11 @@ const oldestMajor = 13;
 /** Throws if the local server runs as a primary. One that does not answer must be shown to be a standby. */
 export async function refuseLocalPrimary({ config, work, ports, stop }: Host): Promise<void> {
   const { directory } = work.place;
+  // The agent may stop or start the server for a file copy meanwhile.
+  const wasRunning = (await postmasterPid(directory)) !== null;
   const look = await ports.server.look(stop).catch(() => null);
   const isRunning = (await postmasterPid(directory)) !== null;
-  if (look !== null && !isRunning)
+  if (look !== null && !wasRunning && !isRunning)
     throw new Error(`the server on port ${work.settings.address.port} does not use ${directory.root}`);
   const isStandby = look === null ? isRunning && (await isStandbyByFiles(directory.root)) : look.role === 'standby';
   if (isRunning && !isStandby)
