@@ -71,15 +71,17 @@ const staysRefused = {
 };
 const promised = fuzzed.flatMap(({ path, input }) => (staysRefused[input.place].test(path.join('.')) ? [] : [input]));
 
-describe('what a release accepts', () => {
+/** For tests that read every input. They wait for nothing, so their duration depends only on the processor's load. */
+const overAllInputs = { timeout: 20 * 60_000 };
+
+describe('what a release accepts', overAllInputs, () => {
   test('is accepted, for every configuration of its tests, samples and manual', () => {
     expect(samples.length).toBeGreaterThan(300);
     const refused = samples.filter((input) => !isAccepted(today(input)));
     expect(refused.map(label)).toEqual([]);
   });
 
-  // The first test to read them all can exceed the suite's limit on a busy machine.
-  test('is accepted, for any value of any setting and for stray keys', { timeout: 20 * 60_000 }, () => {
+  test('is accepted, for any value of any setting and for stray keys', () => {
     const refused = promised.filter((input) => !isAccepted(today(input)) && releasedReading(input) !== undefined);
     expect(refused.map(label)).toEqual([]);
   });
@@ -134,7 +136,7 @@ describe.each(recorded)('the record of $version ($commit)', (release) => {
 
 const stricter = recorded.filter(({ version }) => ['0.1.0', '0.2.0'].includes(version));
 
-describe.each(recorded)('the record of $version', (release) => {
+describe.each(recorded)('the record of $version', overAllInputs, (release) => {
   test('lets doctor report an error whenever the release refuses a configuration, and claim no other refusal', () => {
     const counts = { refused: 0, accepted: 0 };
     const wrong = inputs.flatMap((input) => {
