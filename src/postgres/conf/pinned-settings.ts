@@ -46,6 +46,10 @@ export async function unpinSettings(directory: DataDirectory, purpose: PinPurpos
   return true;
 }
 
+export async function unpinAllSettings(directory: DataDirectory): Promise<void> {
+  for (const purpose of ['fallback', 'copy'] as const) await unpinSettings(directory, purpose);
+}
+
 function linesOf(text: string | null): readonly string[] {
   return text === null || text === '' ? [] : text.replace(/\n$/, '').split('\n');
 }

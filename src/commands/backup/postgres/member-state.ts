@@ -6,7 +6,7 @@ import { alteredByAgent } from '../../../manage/postgres/conf/altered-settings.t
 import { isGeneratedConf } from '../../../manage/postgres/conf/member-conf.ts';
 import { settingOf } from '../../../manage/postgres/conf/setting-at-start.ts';
 import { settingIn, settingsOfUpstream, withoutSettings } from '../../../postgres/conf/conf-text.ts';
-import { unpinSettings } from '../../../postgres/conf/pinned-settings.ts';
+import { unpinAllSettings } from '../../../postgres/conf/pinned-settings.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { type DataDirectory, ownershipOf } from '../../../postgres/files/data-directory.ts';
 import { replaceFile, textOf } from '../../../postgres/files/durable-file.ts';
@@ -23,7 +23,7 @@ export async function forgetMemberSettings(directory: DataDirectory): Promise<vo
     const text = withoutSettings((await textOf(path)) ?? '', new Set(names));
     if (text !== null) await replaceFile(path, text, await ownershipOf(directory));
   };
-  for (const purpose of ['fallback', 'copy'] as const) await unpinSettings(directory, purpose);
+  await unpinAllSettings(directory);
   await remove('postgresql.auto.conf', await alteredByAgent(directory));
   await remove(storedFiles.upstream.name, settingsOfUpstream);
   // A backup that was taken during a promotion or an upgrade would stay read-only.

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { restoredAfterCopy, storedFiles } from '../../../domain/stored-files.ts';
 import { stamped } from '../../../domain/stored-format.ts';
+import { unpinAllSettings } from '../../../postgres/conf/pinned-settings.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { serverShell } from '../../../postgres/control/server-shell.ts';
 import { nullWhenMissing } from '../../../postgres/files/durable-file.ts';
@@ -38,6 +39,8 @@ export async function layoutOnDisk(work: ManagedContext): Promise<KeptLayout> {
 }
 
 export async function keepLayout(work: ManagedContext): Promise<KeptLayout> {
+  // The notes that list the pins are not kept, so they would stay forever.
+  await unpinAllSettings(work.place.directory);
   const layout = { ...(await layoutOnDisk(work)), identifiers: await identifiersOnDisk(work) };
   await writeLayout(work, layout);
   return layout;

@@ -4,7 +4,7 @@ import { methodName, needsNoLeader, type ReplicaMethod } from '../../../domain/s
 import type { DataSource } from '../../../domain/source.ts';
 import { isDeletedAfterCopy } from '../../../domain/stored-files.ts';
 import { parseUrl } from '../../../domain/url.ts';
-import { unpinSettings } from '../../../postgres/conf/pinned-settings.ts';
+import { unpinAllSettings } from '../../../postgres/conf/pinned-settings.ts';
 import type { ManagedContext } from '../../../postgres/control/managed-context.ts';
 import { pause } from '../../../postgres/control/pause.ts';
 import { inEnglish, longOptions, programFile, runProgram } from '../../../postgres/control/program.ts';
@@ -127,7 +127,7 @@ async function copyByFirst(
 /** Deletes the slotkeeper files that came with a copy, because they describe the other server. */
 export async function removeOwnFiles(work: ManagedContext): Promise<void> {
   const { place } = work;
-  for (const purpose of ['fallback', 'copy'] as const) await unpinSettings(place.directory, purpose);
+  await unpinAllSettings(place.directory);
   await removeWorkingFiles(work);
   for (const name of await namesIn(place.directory.root)) {
     if (isDeletedAfterCopy(name) || name === 'postmaster.opts') await removeTree(join(place.directory.root, name));
