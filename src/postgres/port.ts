@@ -136,7 +136,7 @@ export interface LocalServer {
   readonly positionsAtShutdown?: (last: ServerLook) => Promise<ReadonlyMap<string, Lsn> | null>;
   /** Whether an earlier agent stopped the server for a copy and did not start it again. */
   copyWasInterrupted(): Promise<boolean>;
-  /** Starts the server after an interrupted copy. */
+  /** Starts the server after an interrupted copy. Does nothing if there was none. */
   startAfterCopy(signal: AbortSignal): Promise<void>;
 
   /**

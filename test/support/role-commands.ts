@@ -1,6 +1,6 @@
 // `demote`, `promote` and `rejoin` as an operator runs them, under a writer and a consumer.
 
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,17 +20,28 @@ export interface Ended {
 }
 
 /** The command is killed `afterMs` after it has printed something that matches `killAt`. */
-export async function runCommand(
-  { agent }: SandboxMember,
+export function runCommand(
+  member: SandboxMember,
   args: readonly string[],
   killAt?: RegExp,
   afterMs = 0,
+): Promise<Ended> {
+  return watchCommand(member, args, (output, command) => {
+    if (killAt?.test(output) === true) setTimeout(() => command.kill('SIGKILL'), afterMs);
+  });
+}
+
+/** Calls `watch` with all the output so far, whenever there is more. */
+export async function watchCommand(
+  { agent }: SandboxMember,
+  args: readonly string[],
+  watch: (output: string, command: ChildProcess) => void,
 ): Promise<Ended> {
   const command = spawn(process.execPath, [slotkeeperScript(), ...args, '--config', agent.configFile]);
   let output = '';
   const onOutput = (chunk: Buffer): void => {
     output += chunk.toString();
-    if (killAt?.test(output) === true) setTimeout(() => command.kill('SIGKILL'), afterMs);
+    watch(output, command);
   };
   command.stdout.on('data', onOutput);
   command.stderr.on('data', onOutput);

@@ -1,17 +1,14 @@
 // What `rejoin` and `demote` have in common.
 
 import { createHash } from 'node:crypto';
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { resolve } from 'node:path';
-import process from 'node:process';
 import { openPorts, type RealPorts } from '../../agent/ports.ts';
-import { hasCode } from '../../base/errors.ts';
 import { promotesItself } from '../../cluster/members.ts';
 import type { AgentConfig } from '../../config/agent.ts';
 import { scopeKeys } from '../../consul/keys.ts';
 import type { ClusterKeys } from '../../domain/cluster.ts';
 import type { ManagedContext } from '../../postgres/control/managed-context.ts';
+import { lockOnHost } from '../../process/alone.ts';
 import { agentConfig, type AgentFileOptions } from '../agent.ts';
 import { UsageError } from '../failure.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -66,15 +63,9 @@ export async function onHost<T>(
   }
 }
 
-/** A second command would take the first one's work for an interrupted one. An abstract socket ends with its process. */
+/** A second command would take the first one's work for an interrupted one. */
 async function lockData(dataDir: string): Promise<() => void> {
-  if (process.platform !== 'linux') return () => undefined;
-  const name = createHash('sha256').update(resolve(dataDir)).digest('hex');
-  const lock = createServer((socket) => socket.destroy()).listen(`\0slotkeeper-${name}`);
-  await once(lock, 'listening').catch((cause: unknown) => {
-    throw hasCode(cause, 'EADDRINUSE')
-      ? new Error(`another rejoin or demote is working on ${dataDir}`, { cause })
-      : cause;
-  });
-  return () => void lock.close();
+  const unlock = await lockOnHost(createHash('sha256').update(resolve(dataDir)).digest('hex'), 0);
+  if (unlock === null) throw new Error(`another rejoin or demote is working on ${dataDir}`);
+  return unlock;
 }

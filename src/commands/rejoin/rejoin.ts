@@ -12,9 +12,11 @@ import { keptLayout } from '../../manage/postgres/data/kept-layout.ts';
 import { expectRemovable } from '../../manage/postgres/rebuild/empty-directory.ts';
 import { everything } from '../../manage/postgres/server/shutdown-progress.ts';
 import { unreadySlotsOf } from '../../cluster/slot-risk.ts';
+import { lockRestart } from '../../postgres/control/restart-lock.ts';
 import { namesIn, postmasterPid, reloadPostmaster } from '../../postgres/files/data-directory.ts';
 import { hasBeenStandby, markPrimary, signalStandby } from '../../postgres/files/recovery-signal.ts';
 import type { Program } from '../../postgres/managed-settings.ts';
+import { clearStaging } from '../../slots/postgres/copy/copy-staging.ts';
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { type Host, type HostOptions, onHost } from '../host/host-command.ts';
 import {
@@ -60,6 +62,8 @@ const programsFor: Partial<Record<Possible['kind'], readonly Program[]>> = {
 
 /** How long the command waits for the agent to verify the slots. */
 const readyWithinMs = 20_000;
+/** How long it waits for a file copy that the agent has begun. */
+const copyWithinMs = 300_000;
 
 export async function rejoin(options: RejoinOptions, terminal: Terminal): Promise<ExitCode> {
   const work = onHost(options, terminal, instead, (host) => rejoinOn(host, options, terminal));
@@ -100,7 +104,8 @@ async function rejoinOn(host: Host, options: RejoinOptions, terminal: Terminal):
     throw new Error(`${name} was not changed`);
   const display = progressDisplay(options.json ? { ...terminal, columns: null } : terminal);
   const discarded = 'discarded' in step ? step.discarded : null;
-  const settings = await follow(step, { host, primary, stream, discarded, show: display }, hasData);
+  const unlock = await excludeFileCopy(host);
+  const settings = await follow(step, { host, primary, stream, discarded, show: display }, hasData).finally(unlock);
   await untilStreaming(host, primary, settings.primary_slot_name);
   say(`${name} streams from ${primary.name}.`);
   const warning = asynchronousWarning(settings, primary);
@@ -116,6 +121,19 @@ async function rejoinOn(host: Host, options: RejoinOptions, terminal: Terminal):
       : `${verdictsInWords(slots)}.`,
   );
   report(slots);
+}
+
+/** Waits for the end of the agent's file copy. No other begins until the result is called. */
+async function excludeFileCopy({ config, work, say, stop }: Host): Promise<() => void> {
+  const lock = (waitMs: number): ReturnType<typeof lockRestart> =>
+    lockRestart(work.place.directory, config.name, waitMs, stop);
+  let unlock = await lock(0);
+  if (unlock !== null) return unlock;
+  say('Waiting for the agent to finish copying slots.');
+  unlock = await lock(copyWithinMs);
+  if (unlock === null)
+    throw new Error(`${config.name} was not changed, because its agent is still copying slots; see the agent's log`);
+  return unlock;
 }
 
 /** Resolves to the settings with which the server streams. */
@@ -163,6 +181,8 @@ async function replaceData(how: 'rewind' | 'base_backup', replacement: Replaceme
     // After an interruption, the host must not start it as a second primary.
     if (!(await hasBeenStandby(directory.root))) await markPrimary(directory, await majorOf(work));
   }
+  // Otherwise an agent that was killed in a file copy would start the server, even after an interrupted rewind.
+  await clearStaging(directory);
   say(how === 'rewind' ? 'Rewinding.' : `Taking a base backup of ${primary.name}.`);
   await (how === 'rewind' ? rewind(replacement) : takeBaseBackup(replacement));
   if (how === 'rewind' && (await isLeftBehindByRewind(host, primary)))

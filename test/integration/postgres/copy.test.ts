@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs';
-import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { snapshotFileName } from '../../../src/domain/lsn.ts';
+import { lockRestart } from '../../../src/postgres/control/restart-lock.ts';
 import { startEnvironmentOf } from '../../../src/postgres/control/start-environment.ts';
-import { walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
+import { dataDirectory, walFileSuffix } from '../../../src/postgres/files/data-directory.ts';
 import { CopyNotBegunError, type LocalServer } from '../../../src/postgres/port.ts';
 import { clearStaging } from '../../../src/slots/postgres/copy/copy-staging.ts';
 import { runCopy } from '../../../src/slots/postgres/copy/copy.ts';
@@ -281,6 +282,39 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
     expect(copied).toMatchObject([{ name: 'a' }]);
     expect(await standby.query('show cluster_name')).toEqual([{ cluster_name: 'pinned' }]);
     await clearStaging(place.directory);
+  });
+
+  test('does not start data that has ceased to be a standby, and leaves its slots alone', async () => {
+    const { place, prepare } = copyParts(settingsFor(standby));
+    const signalFile = join(standby.dataDir, 'standby.signal');
+    const stop = async (): Promise<void> => {
+      await place.control.stop();
+      await rename(signalFile, `${signalFile}.away`);
+    };
+    const copy = runCopy({ ...place, control: { ...place.control, stop } }, await prepare(request('a')), never);
+    await expect(copy).rejects.toThrow('no longer that of a standby');
+    await expect(server.startAfterCopy(never)).rejects.toThrow('no longer that of a standby');
+    expect(await standby.postmasterPid()).toBeUndefined();
+    await rename(`${signalFile}.away`, signalFile);
+    await server.startAfterCopy(never);
+    expect(await slotNames()).toEqual(['a']);
+  });
+
+  test('does not start a server that no copy has stopped', async () => {
+    await standby.stop();
+    await server.startAfterCopy(never);
+    expect(await standby.postmasterPid()).toBeUndefined();
+    await standby.start();
+  });
+
+  test('does not begin while rejoin holds its lock', async () => {
+    const started = await startedAt();
+    const unlock = await lockRestart(dataDirectory(standby.dataDir), standby.name, 0, never);
+    await expect(server.copySlots(request('a'), AbortSignal.timeout(500))).rejects.toBeInstanceOf(CopyNotBegunError);
+    expect(await startedAt()).toBe(started);
+    const copy = server.copySlots(request('a'), never);
+    unlock!();
+    expect((await copy).copied).toMatchObject([{ name: 'a' }]);
   });
 
   test('waits until this server has replayed what the slot is at', async () => {

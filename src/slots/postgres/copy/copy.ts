@@ -145,8 +145,7 @@ export function copySteps(place: CopyPlace, work: CopyWork, progress: Progress =
         const obstacle = await place.control.obstacle(environment, signal ?? new AbortController().signal);
         if (obstacle !== null) throw new Error(notStoppedBecause(obstacle));
         await place.confirmStop?.();
-        if (!(await isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0)))
-          throw new Error('the server is no longer a standby');
+        if (!(await isStandby(directory))) throw new Error('the server is no longer a standby');
         progress.stoppedAtMs = place.clock.monotonicMs();
         await place.control.stop();
       },
@@ -237,7 +236,8 @@ export async function runCopy(place: CopyPlace, work: CopyWork, signal: AbortSig
  */
 export async function finishInterrupted(place: CopyPlace): Promise<void> {
   const intent = await readIntent(place.directory, place.member);
-  await startWith(place, intent?.slots ?? []);
+  // Without it, the stop was somebody else's, or the data has been replaced since.
+  if (intent !== null) await startWith(place, intent.slots);
 }
 
 /**
@@ -255,7 +255,8 @@ async function startWith(place: CopyPlace, slots: readonly string[]): Promise<vo
     failure = error;
   }
   const why = `the server did not start with slots ${slots.join(', ')}: ${describeError(failure)}`;
-  if (slots.length === 0 || (await postmasterPid(directory)) !== null) throw new Error(why, { cause: failure });
+  if (slots.length === 0 || (await postmasterPid(directory)) !== null || !(await isStandby(directory)))
+    throw new Error(why, { cause: failure });
   for (const name of slots) await removeSlot(directory, name);
   try {
     await startUnlessRunning(place);
@@ -276,6 +277,8 @@ function passedOn({ isManaged }: CopyPlace, start: StartEnvironment | null): Sta
 async function startUnlessRunning(place: CopyPlace): Promise<void> {
   const { directory, control, untilReady } = place;
   if ((await postmasterPid(directory)) === null) {
+    // Somebody may be replacing the data, and an unfinished base backup would start as a second primary.
+    if (!(await isStandby(directory))) throw new Error('its data directory is no longer that of a standby');
     try {
       await control.start(passedOn(place, await readStartEnvironment(directory)));
     } catch (error) {
@@ -285,6 +288,10 @@ async function startUnlessRunning(place: CopyPlace): Promise<void> {
   }
   await untilReady();
   await releasePins(directory);
+}
+
+async function isStandby(directory: DataDirectory): Promise<boolean> {
+  return isStandbyOnDisk(directory, (await majorOnDisk(directory)) ?? 0);
 }
 
 /** After the reload PostgreSQL lists the pinned settings as pending again. */

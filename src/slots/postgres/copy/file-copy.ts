@@ -2,6 +2,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Connection } from '../../../postgres/connection/client.ts';
 import { serverError } from '../../../postgres/connection/trouble.ts';
 import { serverControl } from '../../../postgres/control/control.ts';
+import { lockRestart } from '../../../postgres/control/restart-lock.ts';
 import { unitOf, untilUnitHasStarted } from '../../../postgres/control/server-unit.ts';
 import { type DataDirectory, postmasterPid } from '../../../postgres/files/data-directory.ts';
 import type { PlacedSlot } from '../../../postgres/files/ledger.ts';
@@ -15,6 +16,8 @@ import { type CopyPlace, finishInterrupted, releasePins, runCopy } from './copy.
 import { requireSpares } from './require-spares.ts';
 
 const pauseMs = 25;
+/** `rejoin` holds its lock until the start has returned, and by then the server may already stream. */
+const rejoinWithinMs = 10_000;
 
 /** The file copy of one server, with what is remembered between its calls. */
 export interface FileCopy extends Pick<LocalServer, 'copySlots' | 'copyWasInterrupted' | 'startAfterCopy'> {
@@ -60,7 +63,11 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
     await clearStaging(where);
   };
 
-  const exclusively = async <T>(verb: string, work: (place: CopyPlace) => Promise<T>): Promise<T> => {
+  const exclusively = async <T>(
+    verb: string,
+    signal: AbortSignal,
+    work: (place: CopyPlace) => Promise<T>,
+  ): Promise<T> => {
     if (place === null) {
       throw new ServerError(
         `${verb}: requires the data directory and a way to stop and start the server`,
@@ -70,7 +77,11 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
     }
     if (busy) throw new ServerError(`${verb}: another copy is in progress`, 'other', null);
     busy = true;
+    let unlock: (() => void) | null = null;
     try {
+      unlock = await excludeRejoin(place, signal).catch((error: unknown) => {
+        throw new CopyNotBegunError(serverError(verb, error));
+      });
       await clearing;
       const result = await work(place);
       mayHaveLeftovers = false;
@@ -79,13 +90,14 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
       mayHaveLeftovers = true;
       throw serverError(verb, error);
     } finally {
+      unlock?.();
       busy = false;
     }
   };
 
   return {
     copySlots: (request, signal, confirmStop) =>
-      exclusively('copy slots', async (where) => {
+      exclusively('copy slots', signal, async (where) => {
         const unit = await unitOf(where.directory.root);
         if (unit !== null) await untilUnitHasStarted(unit, settings.clock);
         const preparation = { settings, directory: where.directory, look, ask: access.ask };
@@ -102,10 +114,7 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
         return { ...result, skipped: [...skipped, ...result.skipped] };
       }),
     startAfterCopy: async (signal) => {
-      await exclusively('start the server', async (where) => {
-        signal.throwIfAborted();
-        await finishInterrupted(where);
-      });
+      await exclusively('start the server', signal, finishInterrupted);
       // The first look tells which ledger belongs to this server. Then the slots in place are recorded, and the staging folder is deleted.
       mayHaveLeftovers = true;
     },
@@ -122,6 +131,12 @@ export function createFileCopy(access: FileCopyAccess): FileCopy {
     },
     inherited: () => inherited,
   };
+}
+
+async function excludeRejoin({ directory, member }: CopyPlace, signal: AbortSignal): Promise<() => void> {
+  const unlock = await lockRestart(directory, member, rejoinWithinMs, signal);
+  if (unlock === null) throw new Error('slotkeeper rejoin is working on this server');
+  return unlock;
 }
 
 /** Null = the agent has no way to stop and start the server. */
