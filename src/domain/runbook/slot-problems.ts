@@ -389,7 +389,7 @@ export const slotProblems = {
   down_after_copy: {
     means: 'This standby was stopped for a slot copy, and PostgreSQL fails to start again.',
     byItself: 'The agent keeps trying to start it. No other standby is stopped for a copy in the meantime.',
-    toDo: 'fix the error in the PostgreSQL log; the agent then starts the server',
+    toDo: 'fix the reported error, which the PostgreSQL log may explain; the agent then starts the server',
     over: '`slotkeeper list` shows the member as running.',
   },
   native_setting: {

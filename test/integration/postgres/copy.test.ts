@@ -292,8 +292,8 @@ describe.each(await postgresUnderTest())('the file copy on PostgreSQL $version',
       await rename(signalFile, `${signalFile}.away`);
     };
     const copy = runCopy({ ...place, control: { ...place.control, stop } }, await prepare(request('a')), never);
-    await expect(copy).rejects.toThrow('no longer that of a standby');
-    await expect(server.startAfterCopy(never)).rejects.toThrow('no longer that of a standby');
+    await expect(copy).rejects.toThrow('standby.signal is missing');
+    await expect(server.startAfterCopy(never)).rejects.toThrow('standby.signal is missing');
     expect(await standby.postmasterPid()).toBeUndefined();
     await rename(`${signalFile}.away`, signalFile);
     await server.startAfterCopy(never);

@@ -278,7 +278,7 @@ async function startUnlessRunning(place: CopyPlace): Promise<void> {
   const { directory, control, untilReady } = place;
   if ((await postmasterPid(directory)) === null) {
     // Somebody may be replacing the data, and an unfinished base backup would start as a second primary.
-    if (!(await isStandby(directory))) throw new Error('its data directory is no longer that of a standby');
+    if (!(await isStandby(directory))) throw new Error('standby.signal is missing, so it would start as a primary');
     try {
       await control.start(passedOn(place, await readStartEnvironment(directory)));
     } catch (error) {
