@@ -5,7 +5,6 @@ import { readLockFile } from '../../src/postgres/files/lock-file.ts';
 import { signalProcess } from '../sandbox/system.ts';
 import { timeoutMs, untilReady } from '../support/cluster-state.ts';
 import { memberSlots, oneStandby, useCluster } from '../support/cluster.ts';
-import { copyMoments, untilMoment } from '../support/copy-moments.ts';
 import { runCommand, watchCommand } from '../support/role-commands.ts';
 
 describe("a rebuild by rejoin during the agent's file copy", { timeout: 2 * timeoutMs }, () => {
@@ -13,8 +12,11 @@ describe("a rebuild by rejoin during the agent's file copy", { timeout: 2 * time
   const rebuild = ['rejoin', '--rebuild', '--force'];
   const declared: string[] = [];
 
-  /** Declares a slot that only a file copy can bring to beta, and suspends the agent when that copy has stopped the server. */
-  async function untilStoppedFor(slot: string): Promise<void> {
+  /**
+   * Declares a slot that only a file copy can bring to beta, and suspends the agent when that copy has begun the shutdown. Its end is
+   * not awaited, because PostgreSQL waits for a connection that the agent has just opened.
+   */
+  async function untilStoppingFor(slot: string): Promise<void> {
     const { server, agent } = cluster().member('beta');
     await cluster()
       .member('alpha')
@@ -34,13 +36,12 @@ describe("a rebuild by rejoin during the agent's file copy", { timeout: 2 * time
     await expect.poll(() => readLockFile(server.dataDir), { timeout: timeoutMs }).toMatchObject({ status: 'stopping' });
     signalProcess(agent.process().pid, 'SIGSTOP');
     signalProcess(checkpointer!.pid, 'SIGCONT');
-    await untilMoment(copyMoments.down, server, slot);
   }
 
   test('waits for the copy', async () => {
     const beta = cluster().member('beta');
     await cluster().member('alpha').agent.start();
-    await untilStoppedFor('first');
+    await untilStoppingFor('first');
     const { pid } = beta.agent.process();
     const { code, output } = await watchCommand(beta, rebuild, (said) => {
       if (/Waiting for the agent to finish|Taking a base backup/.test(said)) signalProcess(pid, 'SIGCONT');
@@ -56,7 +57,7 @@ describe("a rebuild by rejoin during the agent's file copy", { timeout: 2 * time
     const autoConf = (): Promise<string> => readFile(join(beta.server.dataDir, 'postgresql.auto.conf'), 'utf8');
     await appendFile(join(beta.server.dataDir, 'postgresql.conf'), `shared_buffers = '23MB'\n`);
     await beta.server.query('select pg_reload_conf()');
-    await untilStoppedFor('second');
+    await untilStoppingFor('second');
     await beta.agent.kill();
     expect(await autoConf()).toContain('shared_buffers');
     // The command would go on to wait for the agent's verdicts.
