@@ -14,6 +14,7 @@ export function lockRestart(
   signal: AbortSignal,
 ): Promise<(() => void) | null> {
   // Containers that share the host's network can have the same path.
+  // Links are not resolved, because a rebuild moves their target while it holds the lock.
   const name = createHash('sha256')
     .update(`${member}\0${resolve(root)}`)
     .digest('hex');
