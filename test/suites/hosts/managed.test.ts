@@ -8,6 +8,7 @@ import { type Load, startLoad } from '../../support/hosts/load.ts';
 import {
   agentPid,
   debianUnit,
+  expectLongLease,
   postmasterPid,
   propertyOf,
   startConf,
@@ -22,14 +23,13 @@ describe('ha: manage under systemd', () => {
   let load: Load;
 
   test('the role takes over three hosts; no row is lost when the leader’s agent is killed and its host reboots', async () => {
-    // The lease must outlast the start of an agent on a loaded machine.
-    const variables = { slotkeeper_cluster_config: { synchronous_mode: true, ttl: 90 } };
-    await applyRole(site(), variables);
+    await applyRole(site());
     const leader = await untilProtected(site());
+    await expectLongLease(leader);
     load = startLoad(site());
     // Each standby was restarted for the slot, outside of Debian's unit.
     for (const host of site().members) await untilNoUnitHasFailed(host);
-    expect((await applyRole(site(), variables, `--limit=${leader.name}`)).changed).toEqual([0]);
+    expect((await applyRole(site(), {}, `--limit=${leader.name}`)).changed).toEqual([0]);
 
     const [agent, postmaster] = [await agentPid(leader), await postmasterPid(leader)];
     await leader.set(`kill -9 ${agent}`);

@@ -1,11 +1,12 @@
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parse } from 'yaml';
 import { shellWord } from '../../../src/base/quote.ts';
 import { CommandFailed, run } from '../../sandbox/run.ts';
 import { builtDeb } from './deb.ts';
 import { password } from './replication.ts';
-import type { Site } from './site.ts';
+import { longLease, type Site } from './site.ts';
 
 export const ansibleFolder = fileURLToPath(new URL('../../../deploy/ansible', import.meta.url));
 
@@ -45,7 +46,12 @@ export async function playRole(
   };
   await writeFile(
     join(home, 'variables.json'),
-    JSON.stringify({ slotkeeper_package: builtDeb, ...vault, ...variables }),
+    JSON.stringify({
+      slotkeeper_package: builtDeb,
+      slotkeeper_config: await exampleSettings(),
+      ...vault,
+      ...variables,
+    }),
   );
   const env = {
     HOME: home,
@@ -82,6 +88,14 @@ export async function playRole(
   if (at !== -1) throw new Error(`Ansible has shown the password:\n${output.slice(Math.max(0, at - 2_000), at + 200)}`);
   const changed = [...output.matchAll(/^\S+ +: ok=\d+ +changed=(\d+)/gm)].map(([, count]) => Number(count));
   return { output, hasFailed, changed };
+}
+
+/** The agent's settings in the example inventory, with a long lease. */
+async function exampleSettings(): Promise<object> {
+  const inventory = parse(await readFile(join(ansibleFolder, 'inventory.example.yml'), 'utf8')) as {
+    readonly slotkeeper: { readonly vars: { readonly slotkeeper_config: object } };
+  };
+  return { ...inventory.slotkeeper.vars.slotkeeper_config, bootstrap: { dcs: longLease } };
 }
 
 /** The same for a play that has to succeed. */

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, beforeEach, onTestFailed } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFailed } from 'vitest';
 import type { ClusterSummary } from '../../../src/commands/status/cluster-summary.ts';
 import { Sandbox } from '../../sandbox/processes.ts';
 import { eventually } from '../eventually.ts';
@@ -61,6 +61,17 @@ export function useSiteWith({ major, acl }: SiteOptions, ...names: readonly stri
 
 export async function aptInstall({ set }: Host, deb: Buffer): Promise<void> {
   await set('cat > /tmp/slotkeeper.deb && apt-get install --yes --no-install-recommends /tmp/slotkeeper.deb', deb);
+}
+
+/**
+ * The lease must outlast the start of an agent on a loaded machine. A leader keeps the `ttl` with which it took the key, so this
+ * belongs into `bootstrap.dcs` of the agents' files.
+ */
+export const longLease = { ttl: 90 };
+
+export async function expectLongLease({ set }: Host): Promise<void> {
+  const terms = JSON.parse(await set('consul kv get service/shop/slotkeeper/lease')) as { readonly short_ms?: number };
+  expect(terms.short_ms, 'the short lease').toBeGreaterThan(30_000);
 }
 
 /** `also`: further options of `edit-config`. */

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
 import { eventually } from '../../../support/eventually.ts';
 import { builtDeb, debWithVersion } from '../../../support/hosts/deb.ts';
 import { patiently, reboot, type Host } from '../../../support/hosts/hosts.ts';
@@ -10,6 +11,8 @@ import {
   aptInstall,
   debianUnit,
   declareOrders,
+  expectLongLease,
+  longLease,
   postmasterPid,
   propertyOf,
   sql,
@@ -32,10 +35,15 @@ describe('the life of the .deb with ha: manage', () => {
     for (const host of members) {
       await aptInstall(host, older);
       await host.set(`PGPASSWORD=${password} slotkeeper init --yes --scope shop --ha manage`);
+      const path = '/etc/slotkeeper/slotkeeper.yml';
+      const file = parseDocument(await host.set(`cat ${path}`));
+      file.setIn(['bootstrap', 'dcs', 'ttl'], longLease.ttl);
+      await host.set(`cat > ${path}`, file.toString());
       await host.set('systemctl enable --now slotkeeper');
     }
-    await declareOrders(members[0], '--set synchronous_mode=true --set ttl=90 --set postgresql.use_pg_rewind=true');
+    await declareOrders(members[0], '--set synchronous_mode=true --set postgresql.use_pg_rewind=true');
     expect((await untilProtected(site())).name).toBe('node1');
+    await expectLongLease(members[0]);
     load = startLoad(site());
     await load.verify();
     expect(await members[0].set('slotkeeper doctor || true')).not.toContain('at boot');

@@ -4,7 +4,7 @@ import { debWithVersion } from '../../../support/hosts/deb.ts';
 import { patiently } from '../../../support/hosts/hosts.ts';
 import { startLoad, type Load } from '../../../support/hosts/load.ts';
 import { password } from '../../../support/hosts/replication.ts';
-import { agentPid, postmasterPid, untilProtected, useSite } from '../../../support/hosts/site.ts';
+import { agentPid, expectLongLease, postmasterPid, untilProtected, useSite } from '../../../support/hosts/site.ts';
 
 /** Each test continues where the one before has ended. */
 describe('the Ansible role', () => {
@@ -19,8 +19,8 @@ describe('the Ansible role', () => {
   });
 
   test('it installs, configures and declares the slot', async () => {
-    await applyRole(site(), { slotkeeper_cluster_config: { synchronous_mode: true, ttl: 90 } });
-    await untilProtected(site());
+    await applyRole(site());
+    await expectLongLease(await untilProtected(site()));
     load = startLoad(site());
     await load.verify();
     expect(await site().members[0].set('stat --format "%U:%G %a" /etc/slotkeeper/slotkeeper.yml')).toBe(
