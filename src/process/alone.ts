@@ -5,10 +5,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { hasCode } from '../base/errors.ts';
 
 const pauseMs = 20;
+/** How a security policy denies a socket. */
+const denials = ['EACCES', 'EPERM', 'EAFNOSUPPORT'];
 
 /**
  * Takes a lock among the processes of this host, and resolves to its release; null = another process still held it after `waitMs`.
- * The lock is an abstract socket, which a killed process cannot leave behind. On a system without those, nothing is locked.
+ * The lock is an abstract socket, which a killed process cannot leave behind. Where those are missing or denied, nothing is locked.
  */
 export async function lockOnHost(name: string, waitMs: number, signal?: AbortSignal): Promise<(() => void) | null> {
   if (process.platform !== 'linux') return () => undefined;
@@ -19,6 +21,7 @@ export async function lockOnHost(name: string, waitMs: number, signal?: AbortSig
       await once(lock.listen(`\0slotkeeper-${name}`), 'listening');
       return () => void lock.close();
     } catch (error) {
+      if (denials.some((code) => hasCode(error, code))) return () => undefined;
       if (!hasCode(error, 'EADDRINUSE')) throw error;
     }
     if (waitedMs >= waitMs) return null;

@@ -23,12 +23,21 @@ test('a lock that is never released only delays the work', async () => {
   await expect(alone(name, 40, () => alone(name, 40, () => Promise.resolve('done')))).resolves.toBe('done');
 });
 
-test.runIf(process.platform === 'linux')('a lock that cannot be taken is an error, except for alone', async () => {
+function failListening(code: string, message: string): void {
   const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server) {
-    process.nextTick(() => this.emit('error', Object.assign(new Error('too many open files'), { code: 'EMFILE' })));
+    process.nextTick(() => this.emit('error', Object.assign(new Error(message), { code })));
     return this;
   });
   onTestFinished(() => listen.mockRestore());
+}
+
+test.each(['EACCES', 'EPERM', 'EAFNOSUPPORT'])('a host that denies the socket with %s has no lock', async (code) => {
+  failListening(code, 'denied');
+  await expect(lockOnHost(randomUUID(), 0)).resolves.toBeTypeOf('function');
+});
+
+test.runIf(process.platform === 'linux')('a lock that cannot be taken is an error, except for alone', async () => {
+  failListening('EMFILE', 'too many open files');
   await expect(lockOnHost(randomUUID(), 0)).rejects.toThrow('too many open files');
   await expect(alone(randomUUID(), 0, () => Promise.resolve('done'))).resolves.toBe('done');
 });
