@@ -6,7 +6,7 @@ import { isSyncStandby } from '../cluster/sync.ts';
 import { type ActionKind, attemptKey, type AttemptKey } from '../domain/action.ts';
 import type { LogicalSlotReport, Status } from '../domain/cluster.ts';
 import type { DynamicConfig } from '../domain/config.ts';
-import type { Lane } from '../domain/lane.ts';
+import { type Lane, slotLane } from '../domain/lane.ts';
 import type { FailoverRequest } from '../domain/lead.ts';
 import { type Lsn, minLsn } from '../domain/lsn.ts';
 import { senderOf, type ServerLook } from '../domain/server.ts';
@@ -219,6 +219,11 @@ export const ownUpstream = onceForEach((view: View): string | null => {
 /** The failures of an action on this slot since its last success. */
 export function slotFailure({ failures }: View, kind: ActionKind, slot: string): Failure | undefined {
   return failures.size === 0 ? undefined : failures.get(attemptKey({ kind, about: [slot] }));
+}
+
+/** Whether an action of the agent on the slot is running, or newer than the look. The slot may be active for that reason alone. */
+export function isTouched({ running, unconfirmed }: View, slot: string): boolean {
+  return running.has(slotLane(slot)) || unconfirmed.has(slotLane(slot));
 }
 
 /**

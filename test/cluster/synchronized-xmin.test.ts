@@ -35,7 +35,8 @@ describe.each(postgresMajorsSince(nativeSince))('a synchronized copy that shows 
 
   /** PostgreSQL starts a new copy at the oldest catalog_xmin on the standby, which is that of `older`. */
   async function synchronizeBesideOlderSlot(): Promise<void> {
-    const [alpha, beta] = [serverOf('alpha'), serverOf('beta')];
+    const alpha = serverOf('alpha');
+    const beta = serverOf('beta');
     await alpha.query(`select pg_create_logical_replication_slot('first', 'test_decoding')`);
     const [{ conninfo } = { conninfo: '' }] = await beta.query<{ conninfo: string }>(
       `select current_setting('primary_conninfo') as conninfo`,
@@ -68,7 +69,8 @@ describe.each(postgresMajorsSince(nativeSince))('a synchronized copy that shows 
   }
 
   test('is ready, and has every change after VACUUM and a promotion (S2.14.2)', async () => {
-    const [alpha, beta] = [serverOf('alpha'), serverOf('beta')];
+    const alpha = serverOf('alpha');
+    const beta = serverOf('beta');
     await synchronizeBesideOlderSlot();
     await cluster().configure({ loop_wait: 2, slots: memberSlots(cluster()) });
     await cluster().startAgents();

@@ -6,7 +6,7 @@ import { invalidationOf, type LogicalSlot, type Slot, tableSyncSlotPattern } fro
 import { walHolderName } from '../../domain/template.ts';
 import { type Xid, xidPrecedes } from '../../domain/xid.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { configOf, findSlot, isIgnored, slotFailure } from '../../turn/select.ts';
+import { configOf, findSlot, isIgnored, isTouched, slotFailure } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { isConsumersOwn } from '../view/cluster-slots.ts';
 import { nativeOrphans } from '../view/native.ts';
@@ -19,6 +19,8 @@ import { dropUnused } from './drop-unused.ts';
  * the primary's slots does not extend this: a slot whose consumer moves needs no anchor.
  */
 const anchorForMs = 60_000;
+/** An attempt fails if an advance of its source was still running. A lasting failure must not stop the synchronisation. */
+const anchorAttempts = 4;
 
 /**
  * Drops slots that PostgreSQL did not create and that block its synchronisation, whatever `drop_extra_slots` says. The primary
@@ -37,13 +39,15 @@ export function planOrphans(view: View, look: ServerLook): readonly Intent[] {
  * needed.
  */
 function anchorAction(view: View, look: ServerLook, orphans: readonly Slot[]): Action | null {
-  if (findSlot(look, walHolderName) !== undefined || !hasRoom(look, 1)) return null;
-  if (slotFailure(view, 'copy_from_template', walHolderName) !== undefined) return null;
-  const doomed = orphans.filter((slot) => slot.type === 'logical').filter((slot) => isDropped(view, slot));
-  const [first, ...others] = doomed.filter(isWhole);
+  // An anchor that is being created or dropped holds nothing. The action then waits for its lane, and so do the drops.
+  const isChanging = isTouched(view, walHolderName);
+  if (!isChanging && (findSlot(look, walHolderName) !== undefined || !hasRoom(look, 1))) return null;
+  if ((slotFailure(view, 'copy_from_template', walHolderName)?.count ?? 0) >= anchorAttempts) return null;
+  const whole = orphans.filter((slot) => slot.type === 'logical').filter(isWhole);
+  const first = whole.find((slot) => isDropped(view, slot));
   if (first === undefined) return null;
-  // A template would also hold them, but it may advance before PostgreSQL has synchronised.
-  const oldest = [...others, ...templateSlots(look).filter(isWhole)].reduce(
+  // A slot that is in use now is dropped later. A template may advance before PostgreSQL has synchronised.
+  const oldest = [...whole, ...templateSlots(look).filter(isWhole)].reduce(
     (old, slot) => (xidPrecedes(slot.catalogXmin, old.catalogXmin) ? slot : old),
     first,
   );
@@ -54,7 +58,7 @@ function anchorAction(view: View, look: ServerLook, orphans: readonly Slot[]): A
 
 /** Whether slots are about to be dropped here, so that PostgreSQL can create its own from what the others hold. */
 export function isMakingWay(view: View, look: ServerLook): boolean {
-  return nativeOrphans(view, look).some((slot) => isDropped(view, slot));
+  return nativeOrphans(view, look).some((slot) => isDropped(view, slot) || isTouched(view, slot.name));
 }
 
 /** Whether the anchor still holds something for a slot that PostgreSQL has yet to create. */

@@ -1,9 +1,8 @@
 import { onceForLastTwo } from '../../base/once.ts';
 import type { Arrivals } from '../../domain/consumer-memory.ts';
-import { slotLane } from '../../domain/lane.ts';
 import { hasReached, type Lsn, maxKnownLsn, minLsn } from '../../domain/lsn.ts';
 import type { ServerLook } from '../../domain/server.ts';
-import { isTransient, logicalSlots } from '../../turn/select.ts';
+import { isTouched, isTransient, logicalSlots } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 
 /** The highest position that each slot's consumer has confirmed or asked for. */
@@ -84,12 +83,11 @@ function firstConnections(
       const mayBeFromHere = isFirstPoll && hasReached(look.currentLsn, start);
       first.set(slot, mayBeFromHere ? { position, start, mayBeFromHere } : { position, start });
     }
-    const isMovedByAgent = view.running.has(slotLane(slot)) || view.unconfirmed.has(slotLane(slot));
     // The catch-up moves a slot at most to its last published position.
     const published = known.formerStatus?.slots.get(slot);
     const current = confirmed.get(slot);
     const isBeyondCatchUp = current === undefined || published === undefined || current > published;
-    const wasRead = current !== position && !isMovedByAgent && isBeyondCatchUp;
+    const wasRead = current !== position && !isTouched(view, slot) && isBeyondCatchUp;
     if (start !== undefined || wasRead) awaited.delete(slot);
   }
   return { awaited, first };

@@ -3,7 +3,6 @@ import { onceForEach, onceForEachPair } from '../../base/once.ts';
 import { currentStatus } from '../../cluster/members.ts';
 import type { Outcome } from '../../domain/action.ts';
 import { leaderName } from '../../domain/cluster.ts';
-import { slotLane } from '../../domain/lane.ts';
 import { hasReached, type Lsn } from '../../domain/lsn.ts';
 import type { IdleSlot, IdleSlotMove, NativeMemory, SyncedFrom, SyncedSlotFlaw } from '../../domain/native.ts';
 import type { ServerLook } from '../../domain/server.ts';
@@ -13,6 +12,7 @@ import {
   type FollowedSlot,
   followedSlots,
   freshLook,
+  isTouched,
   isTransient,
   logicalSlots,
   ownUpstream,
@@ -225,8 +225,7 @@ const isCurrent = onceForEachPair(
 
 /** While one of our own actions uses the slot, it may be active or move. */
 function isUnread(view: View, look: ServerLook, name: string, position: Lsn): boolean {
-  const lane = slotLane(name);
-  if (view.running.has(lane) || view.unconfirmed.has(lane)) return true;
+  if (isTouched(view, name)) return true;
   const slot = findSlot(look, name);
   return slot?.type === 'logical' && !slot.active && slot.confirmedFlushLsn === position;
 }

@@ -149,8 +149,8 @@ describe('the copy that holds what a dropped slot held', () => {
   const isDropped = (view: View): boolean =>
     actionsOf(view, 'drop_slot').some((action) => action.slot === walHolderName);
 
-  test('is of the oldest one', () => {
-    const older = aLogicalSlot({ name: 'sales', failover: true, catalogXmin: 4_294_967_290 });
+  test.each([false, true])('is of the oldest one, whether or not that is in use (%s)', (active) => {
+    const older = aLogicalSlot({ name: 'sales', failover: true, catalogXmin: 4_294_967_290, active });
     const report = { ...onStandby().consul.keys!.status!.value!.extras!.logical.get('orders')! };
     const view = onStandby({ slots: [orphan] });
     const status = view.consul.keys!.status!;
@@ -189,10 +189,42 @@ describe('the copy that holds what a dropped slot held', () => {
     );
   });
 
-  test('is done without where making it fails', () => {
+  test('is tried again from the new position if an advance has overtaken it', () => {
     const view = onStandby({ slots: [orphan] });
     const refused = after(view, [failed(actionsOf(view, 'copy_from_template')[0]!)]);
-    expect(actionsOf(refused, 'drop_slot')).toMatchObject([{ slot: 'orders' }]);
+    const moved = withLook(later(refused, 1_000), { slots: [{ ...orphan, confirmedFlushLsn: 0x3400n }] });
+    expect(actionsOf(moved, 'copy_from_template')).toMatchObject([{ slot: walHolderName, target: 0x3400n }]);
+    for (const each of [refused, moved]) expect(kindsOf(each)).not.toContain('drop_slot');
+  });
+
+  test('is done without where making it keeps failing', () => {
+    const view = onStandby({ slots: [orphan] });
+    const failure = failed(actionsOf(view, 'copy_from_template')[0]!);
+    const afterFailures = (count: number): View =>
+      withLook(after(view, Array<typeof failure>(count).fill(failure)), { slots: [orphan] });
+    expect(kindsOf(afterFailures(3))).not.toContain('drop_slot');
+    expect(actionsOf(afterFailures(4), 'drop_slot')).toMatchObject([{ slot: 'orders' }]);
+  });
+
+  test('holds nothing while it is being created or dropped', () => {
+    const view = onStandby({ slots: [orphan, anchor] });
+    const drop = { kind: 'drop_slot', slot: walHolderName, type: 'logical', role: 'standby', why: '' } as const;
+    const copy = actionsOf(onStandby({ slots: [orphan] }), 'copy_from_template')[0]!;
+    const during = [copy, drop].map((action) => after(view, [{ kind: 'started', action }]));
+    for (const each of [...during, after(view, [done(drop, true)])]) {
+      expect(kindsOf(each)).not.toContain('drop_slot');
+      expect(kindsOf(each)).not.toContain('copy_from_template');
+    }
+  });
+
+  test('stays while a look finds the old slot active because it is being dropped', () => {
+    const view = onStandby({ slots: [orphan, anchor] });
+    const drop = actionsOf(view, 'drop_slot')[0]!;
+    const busy = { slots: [{ ...orphan, active: true }, anchor] };
+    const dropping = withLook(after(view, [{ kind: 'started', action: drop }]), busy);
+    expect(isDropped(dropping)).toBe(false);
+    expect(isDropped(after(dropping, [done(drop, true)]))).toBe(false);
+    expect(isDropped(withLook(view, busy))).toBe(true);
   });
 
   test('stays until its successor is there, or nothing has changed for a minute', () => {
