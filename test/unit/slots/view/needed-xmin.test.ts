@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../src/domain/reason.ts';
 import { needsNewFeedback } from '../../../../src/slots/plan/feedback.ts';
+import { needAfter } from '../../../../src/slots/view/needed-xmin.ts';
 import { followedSlots } from '../../../../src/turn/select.ts';
 import type { View } from '../../../../src/turn/view.ts';
 import { aSyncedSlot, nativeKeys, nativeLook, type NativeSituation, onStandby } from '../../../support/native.ts';
@@ -55,6 +56,15 @@ describe('a synchronized copy that shows an old catalog_xmin', () => {
 
   test('keeps nothing once its own catalog_xmin has caught up', () => {
     expect(needOf(withLook(onStandby(copyAt(0x3000n)), {}))).toBeUndefined();
+  });
+
+  test.each([
+    [null, 700],
+    [4_294_967_000, null],
+  ])('keeps nothing with catalog_xmin %s here and %s on the primary', (here, catalogXmin) => {
+    const view = onStandby({ report: { catalogXmin } });
+    const copy = aSyncedSlot({ catalogXmin: here });
+    expect(needAfter(view, view.local.look!, followedSlots(view)![0]!, copy, undefined)).toBeUndefined();
   });
 
   test('keeps nothing of another primary', () => {
