@@ -11,7 +11,6 @@ export const subjects: Readonly<Record<string, readonly string[]>> = {
     'slots/view/evidence.ts',
     'slots/view/incarnation.ts',
     'slots/view/last-drill.ts',
-    'slots/view/needed-xmin.ts',
     'slots/view/protection.ts',
     'slots/view/reads.ts',
     'slots/view/verdict.ts',

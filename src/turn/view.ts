@@ -127,12 +127,6 @@ export interface Unconfirmed {
   readonly index: number | null;
 }
 
-/** Decoding the changes after `position` needs no catalog rows that were deleted before `catalogXmin`. */
-export interface CatalogNeed {
-  readonly position: Lsn;
-  readonly catalogXmin: Xid;
-}
-
 /** What must be remembered about a followed slot on this standby, because one look cannot show it. */
 export interface SlotMemory {
   /**
@@ -146,8 +140,6 @@ export interface SlotMemory {
   readonly protectedXmin?: Xid | undefined;
   /** When a link was reported to protect less than that, if no look has begun since. The copy may have moved with the link. */
   readonly doubtedAtMs?: number | undefined;
-  /** Of a synchronized copy whose catalog_xmin is older than that of the primary's slot (`needed-xmin.ts`). */
-  readonly need?: CatalogNeed | undefined;
   readonly aheadSinceMs: number | null;
   /** The slot's position, if its consumer is proved to have every change below it; otherwise null. */
   readonly consumedTo: Lsn | null;

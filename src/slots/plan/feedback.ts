@@ -6,7 +6,6 @@ import type { View } from '../../turn/view.ts';
 import { ownLink } from '../view/chain.ts';
 import { needsFeedback } from '../view/feedback.ts';
 import { mayRestartFor } from '../view/method.ts';
-import { neededXmin } from '../view/needed-xmin.ts';
 import { isConsumerIdle } from '../view/slot-memory.ts';
 import { overruledForMs, repeatAfterMs } from './setting-waits.ts';
 
@@ -70,10 +69,7 @@ export function needsNewFeedback(view: View, look: ServerLook, { name, report }:
     xmin !== null && protectedFrom !== null && xidPrecedes(xmin, protectedFrom);
   // A copy that PostgreSQL synchronizes cannot be dropped. Any other is replaced by one that needs no more than the primary's slot.
   const copy = localLogical(look, name);
-  const needed =
-    copy?.synced === true && !copy.temporary && copy.catalogXmin !== null
-      ? neededXmin(copy, copy.catalogXmin, view.memory.slots.get(name)?.need)
-      : report.catalogXmin;
+  const needed = copy?.synced === true && !copy.temporary ? copy.catalogXmin : report.catalogXmin;
   if (!isOlder(needed) || !isConsumerIdle(view, name)) return false;
   return look.slots.some((slot) => isOlder(slot.catalogXmin) && !slot.temporary);
 }

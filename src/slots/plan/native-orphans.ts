@@ -6,7 +6,15 @@ import { invalidationOf, type LogicalSlot, type Slot, tableSyncSlotPattern } fro
 import { walHolderName } from '../../domain/template.ts';
 import { type Xid, xidPrecedes } from '../../domain/xid.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import { configOf, findSlot, isIgnored, isTouched, slotFailure } from '../../turn/select.ts';
+import {
+  configOf,
+  findSlot,
+  followedByName,
+  isIgnored,
+  isTouched,
+  slotFailure,
+  syncedSlots,
+} from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { isConsumersOwn } from '../view/cluster-slots.ts';
 import { nativeOrphans } from '../view/native.ts';
@@ -61,12 +69,24 @@ export function isMakingWay(view: View, look: ServerLook): boolean {
   return nativeOrphans(view, look).some((slot) => isDropped(view, slot) || isTouched(view, slot.name));
 }
 
-/** Whether the anchor still holds something for a slot that PostgreSQL has yet to create. */
-export function isAnchorNeeded(view: View, look: ServerLook): boolean {
+/** Whether the anchor still holds something for a slot that PostgreSQL has created, or has yet to create. */
+export function isAnchorNeeded(view: View, look: ServerLook, anchor: LogicalSlot): boolean {
   if (isMakingWay(view, look)) return true;
   // It must not occupy the last free slot, which the new slot needs.
+  if (!hasRoom(look, 1)) return false;
   const { waiting } = view.memory.native;
-  return hasRoom(look, 1) && waiting.slots.size > 0 && view.nowMs - waiting.sinceMs < anchorForMs;
+  if (waiting.slots.size > 0 && view.nowMs - waiting.sinceMs < anchorForMs) return true;
+  return isWhole(anchor) && syncedSlots(look).some((copy) => reliesOn(view, copy, anchor));
+}
+
+/**
+ * Whether only the anchor protects the catalog_xmin of this copy (S4.16.1). PostgreSQL creates a copy with the oldest one on the
+ * standby. Without a snapshot at its start, the copy keeps that until its consumer moves on, but sends the newer one of the
+ * primary's slot as feedback. After a restart the older one applies again, and the replay of a VACUUM would invalidate the copy.
+ */
+function reliesOn(view: View, copy: LogicalSlot, { catalogXmin }: WholeSlot): boolean {
+  const onPrimary = followedByName(view).get(copy.name)?.report.catalogXmin ?? catalogXmin;
+  return isWhole(copy) && copy.catalogXmin === catalogXmin && xidPrecedes(catalogXmin, onPrimary);
 }
 
 type WholeSlot = LogicalSlot & { readonly confirmedFlushLsn: Lsn; readonly catalogXmin: Xid };

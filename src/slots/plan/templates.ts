@@ -73,7 +73,7 @@ export function planTemplates(view: View, look: ServerLook, waiting: readonly Fo
       intents.push(...advanceTemplate(view, template, [...waiting, ...tableSyncsToCopy(view, look)]));
   }
   for (const template of templateSlots(look)) {
-    if (template.name === walHolderName && isAnchorNeeded(view, look)) continue;
+    if (template.name === walHolderName && isAnchorNeeded(view, look, template)) continue;
     if (template.name !== name) intents.push(dropUnused(view, template, { code: 'template_unneeded' }));
   }
   return intents;

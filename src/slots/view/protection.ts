@@ -5,7 +5,6 @@ import { majorOf, marksConflictsSince } from '../../domain/version.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import type { Memory, View } from '../../turn/view.ts';
 import { protectionOf } from './chain.ts';
-import { neededXmin } from './needed-xmin.ts';
 
 /**
  * Why catalog rows that the slot needs may be gone, or may be removed before a promotion (FACTS 2, "Readiness"). Null = every
@@ -14,8 +13,8 @@ import { neededXmin } from './needed-xmin.ts';
  */
 export function unprotectedBecause(view: View, look: ServerLook, slot: LogicalSlot): Reason | null {
   if (slot.catalogXmin === null) return { code: 'no_catalog_xmin' };
+  const protection = protectionOf(view, slot.catalogXmin);
   const known = view.memory.slots.get(slot.name);
-  const protection = protectionOf(view, neededXmin(slot, slot.catalogXmin, known?.need));
   // The link may only have followed the copy, which the next poll will show.
   const awaitsPoll = known?.doubtedAtMs !== undefined;
   if (protection.kind === 'unprotected' && !awaitsPoll) return protection.why;

@@ -7,7 +7,6 @@ import { findSlot, type FollowedSlot } from '../../turn/select.ts';
 import type { SlotMemory, View } from '../../turn/view.ts';
 import { type Protection, protectionOf } from './chain.ts';
 import { consumedTo } from './consumed.ts';
-import { needAfter, neededXmin } from './needed-xmin.ts';
 
 export const unknownSlot: SlotMemory = {
   protectedFrom: null,
@@ -62,8 +61,7 @@ function memoryOf(
     return { ...before, protectedFrom: null, protectedSinceLsn: null, aheadSinceMs: null };
   const ahead = local.confirmedFlushLsn !== null && local.confirmedFlushLsn > followed.position;
   const marked = isOtherPrimary ? null : before.protectedFrom;
-  const need = needAfter(view, look, followed, local, isOtherPrimary ? undefined : before.need);
-  const protection = protectionOf(view, neededXmin(local, local.catalogXmin, need));
+  const protection = protectionOf(view, local.catalogXmin);
   const doubtedAtMs = marked === null ? undefined : doubtOf(view, protection, before, local.catalogXmin);
   const protectedFrom =
     doubtedAtMs === undefined ? protectedFromOf(protection, marked, followed, local.catalogXmin) : marked;
@@ -81,7 +79,6 @@ function memoryOf(
     protectedSinceLsn: protectedFrom === null ? null : sinceLsn,
     protectedXmin: protectedFrom === null ? undefined : local.catalogXmin,
     doubtedAtMs,
-    need,
   };
 }
 

@@ -243,6 +243,21 @@ describe('the copy that holds what a dropped slot held', () => {
     expect(isDropped(later(busy, 60_000))).toBe(true);
   });
 
+  test.each<[string, Partial<LogicalSlot>, Partial<LogicalSlot>, NativeSituation, boolean]>([
+    ['stays while a synchronized copy has its older catalog_xmin', {}, {}, {}, false],
+    ['goes once that copy has a newer one', { catalogXmin: 660 }, {}, {}, true],
+    ['goes if that copy has an even older one', { catalogXmin: 640 }, {}, {}, true],
+    ['goes if the primary’s slot has the same one', {}, {}, { report: { catalogXmin: 650 } }, true],
+    ['goes if the primary’s slot has none', {}, {}, { report: { catalogXmin: null } }, true],
+    ['goes if the primary has no such slot', { name: 'gone' }, {}, {}, true],
+    ['goes if that copy is invalidated', { invalidation: 'rows_removed' }, {}, {}, true],
+    ['goes if it is invalidated itself', {}, { invalidation: 'wal_removed' }, {}, true],
+    ['goes if it occupies the last free slot', {}, {}, { settings: { maxReplicationSlots: 2 } }, true],
+  ])('%s', (_, ofCopy, ofAnchor, situation, isGone) => {
+    const slots = [{ ...anchor, catalogXmin: 650, ...ofAnchor }, aSyncedSlot({ catalogXmin: 650, ...ofCopy })];
+    expect(isDropped(later(onStandby({ slots, ...situation }), 60_000))).toBe(isGone);
+  });
+
   test('is never told of as a slot of anybody’s', () => {
     expect(onStandby({ slots: [anchor, aSyncedSlot()] }).verdicts.map(({ slot }) => slot)).toEqual(['orders']);
   });

@@ -48,7 +48,7 @@ describe('a slot that PostgreSQL synchronises', () => {
   });
 
   test('is not ready when rows that it needs may be gone: a former primary comes back with it', () => {
-    const old = aSyncedSlot({ catalogXmin: 650, confirmedFlushLsn: 0x2800n });
+    const old = aSyncedSlot({ catalogXmin: 650 });
     expect(reasonOf(onStandby({ slots: [old] }))).toBe(
       'not_ready: VACUUM may have removed catalog rows that it needs: the physical slot beta on alpha keeps them only from xid 700',
     );
