@@ -124,7 +124,7 @@ test('slotkeeper takes over from Patroni and keeps the slots through a failover'
   await startManagers(cluster(), ['patroni', 'patroni', 'patroni']);
   const writer = await startWriter(cluster(), 'alpha');
   await createSlotsUnderPatroni();
-  const lastBeforeSlot = Math.max(...writer.acknowledged.keys());
+  const lastBeforeSlot = writer.lastBegun;
   const book = new StageBook(cluster(), { writer, consumer: startConsumer(cluster()), lastBeforeSlot });
 
   await addLatentChanges(beta);

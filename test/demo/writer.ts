@@ -52,6 +52,11 @@ export class Writer {
     return result;
   }
 
+  /** The last row that may have been committed by now, although it may not be acknowledged yet. */
+  get lastBegun(): number {
+    return this.#next - 1;
+  }
+
   /** Row number → when its COMMIT returned, monotonic milliseconds. */
   get acknowledged(): ReadonlyMap<number, number> {
     return this.#acknowledged;

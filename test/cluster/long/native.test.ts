@@ -5,6 +5,7 @@ import { Consumer } from '../../demo/consumer.ts';
 import { Writer } from '../../demo/writer.ts';
 import {
   followPromoted,
+  slotsOn,
   startedAt,
   timeoutMs,
   untilLeads,
@@ -135,11 +136,12 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
     writer.start();
     await untilMoreRows(rowsPerSecond);
     await cluster().configure(config(orders, 'native'));
-    await eventually(async () => (await nativeSlots('alpha')).has('orders'), {
+    // A slot is listed before it has a position.
+    await eventually(async () => (await slotsOn(serverOf('alpha'))).get('orders')?.confirmed, {
       what: 'the slot on the primary',
       timeoutMs,
     });
-    lastBefore = Math.max(...writer.acknowledged.keys());
+    lastBefore = writer.lastBegun;
     consumer.start();
     await measured('ready', () => untilReady(cluster(), ['orders'], ['beta', 'gamma'], 'alpha'));
     await untilNative('beta', 'orders');
@@ -157,7 +159,7 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
       await measured('a slot that is read again ready', () => untilReady(cluster(), ['unread'], ['beta'], 'alpha'));
     });
     await expectNative('beta', 'unread');
-    lastRead = Math.max(...writer.acknowledged.keys());
+    lastRead = writer.lastBegun;
     await untilReady(cluster(), all, ['beta', 'gamma'], 'alpha');
   });
 
@@ -217,7 +219,7 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
       await untilNative('gamma', ...all);
     });
     await startUnreadWhereNothingRuns('beta');
-    lastRead = Math.max(...writer.acknowledged.keys());
+    lastRead = writer.lastBegun;
     await untilReady(cluster(), all, ['gamma'], 'beta');
     await untilMoreRows(rowsPerSecond);
     await untilNothingIsMissing();

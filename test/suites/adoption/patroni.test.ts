@@ -98,7 +98,7 @@ describe('instead of Patroni, and back', () => {
     await startManagers(cluster(), ['patroni', 'patroni', 'patroni']);
     writer = await startWriter(cluster(), 'alpha');
     await first().server.query(`select pg_create_logical_replication_slot('orders', 'pgoutput')`);
-    const lastBeforeSlot = Math.max(...writer.acknowledged.keys());
+    const lastBeforeSlot = writer.lastBegun;
     book = new StageBook(cluster(), { writer, consumer: startConsumer(cluster()), lastBeforeSlot });
   }, 240_000);
 

@@ -65,7 +65,7 @@ describe.runIf(isComplete)('beside Patroni', { timeout: 240_000 }, () => {
       agents.set(name, await startBeside(cluster().sandbox, memberOf(name), '--ha', 'observe'));
     await slotkeeper(memberOf(leader), 'edit-config', '--force', '--set', 'ignore_slots=[{type: logical}]');
     await memberOf(leader).server.query(`select pg_create_logical_replication_slot('orders', 'pgoutput')`);
-    lastBeforeSlot = Math.max(...writer.acknowledged.keys());
+    lastBeforeSlot = writer.lastBegun;
     consumer = startConsumer(cluster(), { findPrimary: cluster().primaryUrl });
     const fromMs = performance.now();
     await eventually(

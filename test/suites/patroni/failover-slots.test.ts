@@ -84,7 +84,7 @@ describe.runIf(missing.length === 0)('a failover slot beside Patroni 5.0', { tim
   test('is copied by file once, and has its mark again after a promotion', async () => {
     const { cluster, writer } = await startCluster({ method: 'file_copy', restart: 'allow' });
     const beta = cluster.member('beta');
-    const afterId = Math.max(...writer.acknowledged.keys());
+    const afterId = writer.lastBegun;
     await untilPatroniHasLooked(cluster, beta);
     expect(await managerOf(beta).log()).not.toContain("Dropped replication slot 'orders'");
     expect(await marksOn(beta)).toEqual([{ failover: false, synced: false }]);
@@ -98,7 +98,7 @@ describe.runIf(missing.length === 0)('a failover slot beside Patroni 5.0', { tim
   test('whose consumer is away is reported on the former primary, and returns there as the hint says', async () => {
     const { cluster, writer } = await startCluster({});
     const alpha = cluster.member('alpha');
-    const afterId = Math.max(...writer.acknowledged.keys());
+    const afterId = writer.lastBegun;
     await alpha.server.query('create table catalog_change (); drop table catalog_change');
     await switchOver(cluster);
     await expect.poll(() => slotkeeper(alpha, 'status').catch(String), waiting).toContain('you allow a restart');
