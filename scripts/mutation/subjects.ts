@@ -27,6 +27,7 @@ export const subjects: Readonly<Record<string, readonly string[]>> = {
     'cluster/split.ts',
   ],
   drop: [
+    'slots/plan/anchor.ts',
     'slots/plan/drop-unused.ts',
     'slots/plan/native-orphans.ts',
     'slots/plan/primary-drops.ts',

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { walHolderName } from '../../src/domain/template.ts';
 import { nativeSince } from '../../src/slots/view/method.ts';
-import { slotsOn, timeoutMs, untilLeads, untilReady } from '../support/cluster-state.ts';
+import type { PostgresServer } from '../sandbox/postgres-server.ts';
+import { timeoutMs, untilLeads, untilReady, untilSlots } from '../support/cluster-state.ts';
 import { memberSlots, oneStandby, useCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { postgresMajorsSince } from '../support/majors.ts';
@@ -13,14 +14,11 @@ describe.each(postgresMajorsSince(nativeSince))('a synchronized copy with an old
   const beta = () => cluster().member('beta').server;
   const createSlot = `select pg_create_logical_replication_slot('idle', 'test_decoding', failover => true)`;
 
-  async function xminsOf(member: string, slot: string): Promise<{ rows: number; catalog: number }> {
-    const [found] = await cluster()
-      .member(member)
-      .server.query<{ rows: string | null; catalog: string | null }>(
-        'select xmin::text as rows, catalog_xmin::text as catalog from pg_replication_slots where slot_name = $1',
-        [slot],
-      );
-    return { rows: Number(found?.rows ?? NaN), catalog: Number(found?.catalog ?? NaN) };
+  async function catalogXminOn(server: PostgresServer): Promise<number> {
+    const [found] = await server.query<{ xmin: string | null }>(
+      `select catalog_xmin::text as xmin from pg_replication_slots where slot_name = 'idle' and not temporary`,
+    );
+    return Number(found?.xmin);
   }
 
   /** No record of the running transactions then lies between the slot's start and its position, so no advance moves its xmin. */
@@ -37,32 +35,22 @@ describe.each(postgresMajorsSince(nativeSince))('a synchronized copy with an old
     );
   }
 
-  /** Waits until no template holds an older xid than the primary's slot, and the primary has feedback from after that. */
-  async function untilTemplateHasMoved(): Promise<void> {
-    const { catalog } = await xminsOf('beta', 'idle');
-    const older = `select from pg_replication_slots
-      where starts_with(slot_name, 'slotkeeper_template_') and catalog_xmin::text::int < $1`;
+  async function untilLinkHasReached(xmin: number): Promise<void> {
+    const link = `select from pg_replication_slots where slot_name = 'alpha' and catalog_xmin::text::int >= $1`;
     await eventually(
       async () => {
-        await beta().query('select pg_current_xact_id()');
+        // This lets the template move, and the reload sends the feedback.
         await beta().query('select pg_log_standby_snapshot()');
-        return (await alpha().query(older, [catalog])).length === 0;
-      },
-      { what: 'the template to move', timeoutMs, intervalMs: 500 },
-    );
-    const [last] = await beta().query<{ xid: string }>('select pg_current_xact_id()::text as xid');
-    await eventually(
-      async () => {
-        // A reload sends the feedback.
         await alpha().query('select pg_reload_conf()');
-        return (await xminsOf('beta', 'alpha')).rows > Number(last?.xid);
+        return (await beta().query(link, [xmin])).length > 0;
       },
-      { what: 'new feedback', timeoutMs, intervalMs: 250 },
+      { what: 'the primary to release the older rows', timeoutMs, intervalMs: 500 },
     );
   }
 
   test('is ready after VACUUM and a restart (S4.16.1)', async () => {
     await alpha().query(createSlot);
+    const former = await catalogXminOn(alpha());
     await alpha().stop();
     await beta().promote();
     await beta().query('create table orders (id int primary key, gone int)');
@@ -79,10 +67,11 @@ describe.each(postgresMajorsSince(nativeSince))('a synchronized copy with an old
     await eventually(async () => (await cluster().read()).members.has('beta'), { what: 'the key of beta', timeoutMs });
     await cluster().startAgents('alpha');
     await untilReady(cluster(), ['idle'], ['alpha'], 'beta');
-    await untilTemplateHasMoved();
-    const copy = await xminsOf('alpha', 'idle');
-    expect(copy.catalog).toBeLessThan((await xminsOf('beta', 'idle')).catalog);
-    expect((await xminsOf('beta', 'alpha')).catalog).toBe(copy.catalog);
+    const xmin = await catalogXminOn(beta());
+    expect(xmin).toBeGreaterThan(former);
+    await untilLinkHasReached(xmin);
+    await untilSlots(alpha(), { lacks: [walHolderName] });
+    await expect.poll(() => catalogXminOn(alpha()), { timeout: timeoutMs }).toBe(xmin);
 
     await beta().query('vacuum pg_attribute, pg_class');
     await alpha().untilReplayed(beta());
@@ -90,14 +79,13 @@ describe.each(postgresMajorsSince(nativeSince))('a synchronized copy with an old
     await alpha().start();
     await alpha().untilReplayed(beta());
     await untilReady(cluster(), ['idle'], ['alpha'], 'beta');
-    expect(await xminsOf('alpha', 'idle')).toEqual(copy);
-  });
 
-  test('releases the older rows once its consumer has read', async () => {
-    const { catalog } = await xminsOf('alpha', 'idle');
-    await restartAtLastRecord();
-    await eventually(async () => !(await slotsOn(alpha())).has(walHolderName), { what: 'no anchor', timeoutMs });
-    expect((await xminsOf('alpha', 'idle')).catalog).toBeGreaterThan(catalog);
-    await untilReady(cluster(), ['idle'], ['alpha'], 'beta');
+    await beta().stop();
+    await alpha().promote();
+    expect(
+      await alpha().query(
+        `select data from pg_logical_slot_peek_changes('idle', null, null) where data like 'table %'`,
+      ),
+    ).toEqual([{ data: 'table public.orders: INSERT: id[integer]:1' }]);
   });
 });

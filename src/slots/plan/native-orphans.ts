@@ -6,15 +6,7 @@ import { invalidationOf, type LogicalSlot, type Slot, tableSyncSlotPattern } fro
 import { walHolderName } from '../../domain/template.ts';
 import { type Xid, xidPrecedes } from '../../domain/xid.ts';
 import { act, hold, type Intent } from '../../turn/intent.ts';
-import {
-  configOf,
-  findSlot,
-  followedByName,
-  isIgnored,
-  isTouched,
-  slotFailure,
-  syncedSlots,
-} from '../../turn/select.ts';
+import { configOf, findSlot, isIgnored, isTouched, slotFailure } from '../../turn/select.ts';
 import type { View } from '../../turn/view.ts';
 import { isConsumersOwn } from '../view/cluster-slots.ts';
 import { nativeOrphans } from '../view/native.ts';
@@ -22,11 +14,6 @@ import { templateSlots } from '../view/templates.ts';
 import { hasRoom } from './budget.ts';
 import { dropUnused } from './drop-unused.ts';
 
-/**
- * How long the anchor is kept while the awaited slots here do not change, because it holds back WAL and catalog rows. Progress of
- * the primary's slots does not extend this: a slot whose consumer moves needs no anchor.
- */
-const anchorForMs = 60_000;
 /** An attempt fails if an advance of its source was still running. A lasting failure must not stop the synchronisation. */
 const anchorAttempts = 4;
 
@@ -69,30 +56,14 @@ export function isMakingWay(view: View, look: ServerLook): boolean {
   return nativeOrphans(view, look).some((slot) => isDropped(view, slot) || isTouched(view, slot.name));
 }
 
-/** Whether the anchor still holds something for a slot that PostgreSQL has created, or has yet to create. */
-export function isAnchorNeeded(view: View, look: ServerLook, anchor: LogicalSlot): boolean {
-  if (isMakingWay(view, look)) return true;
-  // It must not occupy the last free slot, which the new slot needs.
-  if (!hasRoom(look, 1)) return false;
-  const { waiting } = view.memory.native;
-  if (waiting.slots.size > 0 && view.nowMs - waiting.sinceMs < anchorForMs) return true;
-  return isWhole(anchor) && syncedSlots(look).some((copy) => reliesOn(view, copy, anchor));
-}
-
-/**
- * Whether only the anchor protects the catalog_xmin of this copy (S4.16.1). PostgreSQL creates a copy with the oldest one on the
- * standby. Without a snapshot at its start, the copy keeps that until its consumer moves on, but sends the newer one of the
- * primary's slot as feedback. After a restart the older one applies again, and the replay of a VACUUM would invalidate the copy.
- */
-function reliesOn(view: View, copy: LogicalSlot, { catalogXmin }: WholeSlot): boolean {
-  const onPrimary = followedByName(view).get(copy.name)?.report.catalogXmin ?? catalogXmin;
-  return isWhole(copy) && copy.catalogXmin === catalogXmin && xidPrecedes(catalogXmin, onPrimary);
-}
-
-type WholeSlot = LogicalSlot & { readonly confirmedFlushLsn: Lsn; readonly catalogXmin: Xid };
+export type WholeSlot = LogicalSlot & {
+  readonly restartLsn: Lsn;
+  readonly confirmedFlushLsn: Lsn;
+  readonly catalogXmin: Xid;
+};
 
 /** Whether a copy of the slot would hold the same WAL and catalog rows. */
-function isWhole(slot: LogicalSlot): slot is WholeSlot {
+export function isWhole(slot: LogicalSlot): slot is WholeSlot {
   const isHolding = slot.confirmedFlushLsn !== null && slot.restartLsn !== null && slot.catalogXmin !== null;
   return isHolding && invalidationOf(slot) === null && slot.walOnDisk !== false;
 }

@@ -42,9 +42,10 @@ import { undecodableWith } from '../view/output-plugins.ts';
 import { pauseAfterRead } from '../view/reads.ts';
 import { templateDamage, templateDatabase, templateFor, templateIn, templateSlots } from '../view/templates.ts';
 import { damageOf } from '../view/verdict.ts';
+import { planAnchor } from './anchor.ts';
 import { hasRoom, roomReason } from './budget.ts';
 import { dropUnused } from './drop-unused.ts';
-import { isAnchorNeeded, isMakingWay } from './native-orphans.ts';
+import { isMakingWay } from './native-orphans.ts';
 import { tableSyncsToCopy } from './table-sync-copies.ts';
 
 /** A template may lag a little. Each copy of it decodes again what it lags behind. */
@@ -73,8 +74,8 @@ export function planTemplates(view: View, look: ServerLook, waiting: readonly Fo
       intents.push(...advanceTemplate(view, template, [...waiting, ...tableSyncsToCopy(view, look)]));
   }
   for (const template of templateSlots(look)) {
-    if (template.name === walHolderName && isAnchorNeeded(view, look, template)) continue;
-    if (template.name !== name) intents.push(dropUnused(view, template, { code: 'template_unneeded' }));
+    if (template.name === walHolderName) intents.push(...planAnchor(view, look, template));
+    else if (template.name !== name) intents.push(dropUnused(view, template, { code: 'template_unneeded' }));
   }
   return intents;
 }

@@ -258,6 +258,29 @@ describe('the copy that holds what a dropped slot held', () => {
     expect(isDropped(later(onStandby({ slots, ...situation }), 60_000))).toBe(isGone);
   });
 
+  describe('on which a synchronized copy relies', () => {
+    const old = { ...anchor, catalogXmin: 650, restartLsn: 0x1000n, confirmedFlushLsn: 0x1800n };
+    const beside = (ofAnchor: Partial<LogicalSlot> = {}): View =>
+      onStandby({ slots: [{ ...old, ...ofAnchor }, aSyncedSlot({ catalogXmin: 650 })] });
+    const advancesIn = (view: View) => actionsOf(view, 'advance_logical_slot').filter(({ slot }) => slot === old.name);
+
+    test('is advanced past the start of the copy, once', () => {
+      const [advance] = advancesIn(beside());
+      expect(advance).toMatchObject({ database: 'shop', target: 0x3000n });
+      const unmoved = after(beside(), [done(advance!, { position: 0x3000n, restartLsn: 0x1000n, catalogXmin: 650 })]);
+      expect([advancesIn(later(unmoved, 60_000)), isDropped(unmoved)]).toEqual([[], false]);
+    });
+
+    test('is not moved back', () => {
+      expect(advancesIn(beside({ confirmedFlushLsn: 0x3400n }))).toMatchObject([{ target: 0x3400n }]);
+    });
+
+    test('stays where it is unless it starts before the copy', () => {
+      const view = beside({ restartLsn: 0x2000n, confirmedFlushLsn: 0x2800n });
+      expect([advancesIn(view), isDropped(view)]).toEqual([[], false]);
+    });
+  });
+
   test('is never told of as a slot of anybody’s', () => {
     expect(onStandby({ slots: [anchor, aSyncedSlot()] }).verdicts.map(({ slot }) => slot)).toEqual(['orders']);
   });
