@@ -233,7 +233,8 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
   });
 
   test('it takes over once more after the primary is killed, with every change for who was away', async () => {
-    await serverOf('alpha').alterSystem({ synchronous_standby_names: null });
+    // After its rewind, beta needs the WAL from the start of the last common checkpoint, which no slot keeps.
+    await serverOf('alpha').alterSystem({ synchronous_standby_names: null, wal_keep_size: '1GB' });
     await replicateTo('beta', 'alpha');
     await serverOf('beta').kill();
     await serverOf('alpha').promote();
@@ -254,6 +255,7 @@ describe.each(postgresMajorsSince(nativeSince))('native synchronisation, Postgre
   test('a rewound primary, which has lost its slots, is ready again, and so is one that was stopped in order', async () => {
     await serverOf('beta').rejoin(serverOf('alpha'), serverOf('beta').canRewind ? 'rewind' : 'backup');
     await measured('a rewound primary ready', () => untilReady(cluster(), ['orders'], ['beta'], 'alpha'));
+    await serverOf('alpha').alterSystem({ wal_keep_size: null });
 
     // made on alpha after PostgreSQL had synchronised the others to it: what it has is partly of one kind, partly of the other
     await createSlot('late', 'side');
