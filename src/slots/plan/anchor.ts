@@ -6,7 +6,7 @@ import type { LogicalSlot } from '../../domain/slot.ts';
 import { xidPrecedes } from '../../domain/xid.ts';
 import { act, type Intent } from '../../turn/intent.ts';
 import { followedByName, syncedSlots } from '../../turn/select.ts';
-import type { View } from '../../turn/view.ts';
+import type { Memory, View } from '../../turn/view.ts';
 import { hasRoom } from './budget.ts';
 import { dropUnused } from './drop-unused.ts';
 import { isMakingWay, isWhole, type WholeSlot } from './native-orphans.ts';
@@ -28,7 +28,7 @@ export function planAnchor(view: View, look: ServerLook, anchor: LogicalSlot): r
   const copies = syncedSlots(look)
     .filter(isWhole)
     .filter((copy) => reliesOn(view, copy, anchor));
-  return copies.length === 0 ? [drop] : writeSnapshots(view, anchor, copies);
+  return copies.length === 0 ? [drop] : writeSnapshots(view.memory, anchor, copies);
 }
 
 /**
@@ -45,8 +45,8 @@ function reliesOn(view: View, copy: WholeSlot, { catalogXmin }: WholeSlot): bool
  * One advance past the start of the copies writes their snapshots, and the next synchronization then corrects their catalog_xmin.
  * An anchor that does not start before them cannot do that, and stays until their consumers move.
  */
-function writeSnapshots(view: View, anchor: WholeSlot, copies: readonly WholeSlot[]): readonly Intent[] {
-  const isAdvanced = view.memory.slots.get(anchor.name)?.lastAdvance != null;
+function writeSnapshots(memory: Memory, anchor: WholeSlot, copies: readonly WholeSlot[]): readonly Intent[] {
+  const isAdvanced = memory.slots.get(anchor.name)?.lastAdvance != null;
   if (isAdvanced || copies.some(({ restartLsn }) => restartLsn <= anchor.restartLsn)) return [];
   const target = copies.reduce((last: Lsn, copy) => maxLsn(last, copy.confirmedFlushLsn), anchor.confirmedFlushLsn);
   return [act({ kind: 'advance_logical_slot', slot: anchor.name, database: anchor.database, target })];
