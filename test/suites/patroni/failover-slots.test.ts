@@ -39,6 +39,7 @@ async function startCluster(
     for (const member of cluster.members.values())
       await editFile(member, ({ postgresql }) => (postgresql['pre_promote'] = hookOf(member)));
   await startManagers(cluster, ['patroni', 'patroni']);
+  const writer = await startWriter(cluster, 'alpha');
   for (const member of cluster.members.values()) await startBeside(cluster.sandbox, member);
   // No consumer reads yet, so a slot that is older than the template would not reach the standby.
   const templates = () =>
@@ -47,8 +48,6 @@ async function startCluster(
   const declaration = JSON.stringify({ ...ordersSlot, failover: true });
   await editConfig(cluster.member('alpha'), `failover_slots.slots.orders=${declaration}`);
   await untilReadyOn(cluster.member('beta'));
-  // On a primary that writes, PostgreSQL can keep a new copy temporary until its consumer reads.
-  const writer = await startWriter(cluster, 'alpha');
   return { cluster, writer };
 }
 
